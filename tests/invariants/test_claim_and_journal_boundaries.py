@@ -1,4 +1,7 @@
-"""Guards that no other test would miss, each on the smallest case in which it counts."""
+"""Checks in the claim rules and the journal whose removal no other test would notice.
+
+Each test uses the smallest case in which its check makes a difference.
+"""
 
 from __future__ import annotations
 
@@ -37,15 +40,17 @@ TASK: dict[str, Any] = {"agent": "ana", "namespace": "", "task_id": "t1"}
 
 
 def after(state: State, command: Any, now: float) -> State:
+    """Return the state after ``command``."""
     return apply_all(state, decide(state, command, now).events)
 
 
 def kinds(state: State, command: Any, now: float) -> list[str]:
+    """Return the types of the events that ``command`` would cause."""
     return [type(event).__name__ for event in decide(state, command, now).events]
 
 
-def test_a_composed_accent_is_the_same_letter() -> None:
-    """As macOS has it."""
+def test_composed_and_decomposed_accents_fold_to_the_same_path() -> None:
+    """macOS treats both spellings as the same file name."""
     assert (
         repo_paths.fold("e\u0301", case=False, compose=True)
         == "\u00e9"
@@ -54,7 +59,7 @@ def test_a_composed_accent_is_the_same_letter() -> None:
 
 
 def test_inv_me_5_a_renewal_by_another_principal_is_charged_to_it(tmp_path: Path) -> None:
-    """Free is only what the principal pays for already."""
+    """A renewal is exempt from the quota only if the claim already counts against that principal."""
     with running(tmp_path) as rig:
         for number in range(MAX_CLAIMS_PER_AGENT):
             rig.answer(take(f"b{number}", "ben", (f"b{number}",), principal="uid:2"))
@@ -62,8 +67,8 @@ def test_inv_me_5_a_renewal_by_another_principal_is_charged_to_it(tmp_path: Path
         assert rig.reason(take("t1", principal="uid:2")) == "QUOTA_EXCEEDED"
 
 
-def test_inv_cr_3_a_takeover_resumes_from_a_lease_that_is_over_but_not_swept() -> None:
-    """The checkpoint is handed on, and the expiry is written down before the grant."""
+def test_inv_cr_3_a_takeover_inherits_the_checkpoint_of_an_unswept_expired_lease() -> None:
+    """The expiry is recorded before the new grant."""
     state = after(State(), take("t1", ttl_s=30.0), 0.0)
     state = after(state, SaveCheckpoint(**TASK, data="half"), 1.0)
     assert kinds(state, take("t1", "ben", ("elsewhere",)), 30.0) == ["LeaseExpired", "ClaimGranted", "MessageSent"]
@@ -71,15 +76,14 @@ def test_inv_cr_3_a_takeover_resumes_from_a_lease_that_is_over_but_not_swept() -
 
 
 def test_widening_stops_at_the_limit() -> None:
-    """Neither half is over it, both together are."""
+    """Neither half of the paths exceeds the limit, but both together do."""
     half = MAX_DECLARED_PATHS // 2 + 1
     state = after(State(), take("t1", paths=tuple(f"a{number}" for number in range(half))), 0.0)
     outcome = decide(state, take("t1", paths=tuple(f"b{number}" for number in range(half)), add=True), 1.0)
     assert isinstance(outcome, Refusal) and outcome.reason == "INVALID_SCOPE"
 
 
-def test_inv_ef_2_an_epoch_to_come_is_as_stale_as_one_that_was() -> None:
-    """Only the current one counts."""
+def test_inv_ef_2_past_and_future_epochs_are_both_stale() -> None:
     state = after(State(), take("t1"), 0.0)
     for epoch in (0, 2):
         outcome = decide(state, give("t1", "ana", epoch), 1.0)
@@ -87,26 +91,23 @@ def test_inv_ef_2_an_epoch_to_come_is_as_stale_as_one_that_was() -> None:
 
 
 def test_inv_cr_2_a_handoff_starts_the_lease_anew() -> None:
-    """Its recipient gets the whole length."""
+    """The recipient gets the lease's full length."""
     state = after(after(State(), take("t1", ttl_s=100.0), 0.0), HandOff(**TASK, to="ben"), 60.0)
     assert state.claims["", "t1"].lease_expires_at == 160.0
 
 
-def test_a_heartbeat_moves_the_end() -> None:
-    """And says so in the same answer."""
+def test_a_heartbeat_extends_the_lease() -> None:
     state = after(after(State(), take("t1", ttl_s=100.0), 0.0), Heartbeat(agent="ana"), 60.0)
     assert state.claims["", "t1"].lease_expires_at == 160.0
 
 
-def test_inv_ll_4_a_renewal_frees_the_paths_it_leaves() -> None:
-    """The same owner and tree, other paths."""
+def test_inv_ll_4_a_renewal_with_other_paths_frees_the_old_ones() -> None:
     state = after(after(State(), take("t1", paths=("a",)), 0.0), take("t1", paths=("b",)), 1.0)
     assert kinds(state, take("t2", "ben", ("a",)), 2.0) == ["ClaimGranted"]
     assert kinds(state, take("t2", "ben", ("b",)), 2.0) == ["ClaimDenied", "MessageSent"]
 
 
-def test_inv_cr_1_a_key_outlives_the_next_one(tmp_path: Path) -> None:
-    """For a day, whatever else is asked meanwhile."""
+def test_inv_cr_1_a_new_idempotency_key_does_not_evict_one_younger_than_a_day(tmp_path: Path) -> None:
     clock = FakeClock()
     with running(tmp_path, clock) as rig:
         rig.answer(keyed(take("t1"), key="first"))
@@ -115,8 +116,8 @@ def test_inv_cr_1_a_key_outlives_the_next_one(tmp_path: Path) -> None:
         assert rig.answer(keyed(take("t1"), key="first"))["replayed"] is True
 
 
-def test_a_change_in_anothers_scope_is_refused_and_put_on_record_once() -> None:
-    """Not warned of, and not written down again within the minute."""
+def test_a_change_to_another_agents_claim_is_refused_and_recorded_once() -> None:
+    """The verdict is a refusal, not a warning. The same refusal within a minute is not recorded again."""
     state = after(State(), take("t1"), 0.0)
     verdict = Verdict(state, Query("ben", "", "wt:1", "commit"), 1.0)
     verdict.judge(["src/a"])
@@ -127,7 +128,7 @@ def test_a_change_in_anothers_scope_is_refused_and_put_on_record_once() -> None:
 
 
 def test_inv_ll_1_the_hubs_clock_never_goes_back(tmp_path: Path) -> None:
-    """What was decided is not younger than what is decided next."""
+    """A later decision never has an earlier time, even if the underlying clock goes back."""
     clock = FakeClock()
     with running(tmp_path, clock) as rig:
         first = rig.hub.transact(take("t1")).now
@@ -135,8 +136,8 @@ def test_inv_ll_1_the_hubs_clock_never_goes_back(tmp_path: Path) -> None:
         assert rig.hub.transact(take("t2", paths=("docs",))).now == first == rig.hub.now()
 
 
-def test_only_what_time_may_heal_waits() -> None:
-    """A scope that is no scope is none later either."""
+def test_a_claim_waits_only_if_its_refusal_is_temporary() -> None:
+    """An invalid scope stays invalid, so it is refused at once."""
     room = WaitQueue[int]()
     deadline = Deadline(100.0, lambda: True)
     refusal = Refusal("INVALID_SCOPE", "no paths")
@@ -145,7 +146,7 @@ def test_only_what_time_may_heal_waits() -> None:
 
 
 def test_inv_ll_2_an_extended_lease_is_swept_at_its_new_end_and_not_before() -> None:
-    """The entry of its first end is taken up, and put back."""
+    """The queue entry for the original end is put back with the new end."""
     state = after(State(), take("t1", ttl_s=100.0), 0.0)
     due = DueLeases(state)
     state = apply(state, LeaseExtended(at=60.0, namespace="", task_id="t1", lease_expires_at=160.0))
@@ -154,7 +155,7 @@ def test_inv_ll_2_an_extended_lease_is_swept_at_its_new_end_and_not_before() -> 
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="elsewhere the monotonic clock counts sleep")
-def test_the_clock_underneath_counts_sleep(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_hubs_clock_counts_time_while_the_machine_is_suspended(monkeypatch: pytest.MonkeyPatch) -> None:
     """CLOCK_MONOTONIC stands still while the machine is suspended."""
     asked: list[int] = []
 
@@ -171,21 +172,21 @@ def granted(now: float = 0.0) -> Any:
     return decide(State(), take("t1"), now).events[0]
 
 
-def test_a_gap_is_a_gap_even_where_the_chain_goes_on() -> None:
-    """A row that was left out before it was chained."""
+def test_a_missing_event_is_detected_even_if_the_hash_chain_is_intact() -> None:
+    """The row was left out before the hashes were computed."""
     first = seal(granted(), 1, 1, "b", GENESIS)
     third = seal(granted(), 3, 1, "b", first.hash)
     with pytest.raises(JournalBroken, match="event 2 is missing"):
         list(checked(iter([first, third]), 0, GENESIS))
 
 
-def test_the_hash_of_a_row_holds_the_one_before() -> None:
-    """Else rows could be exchanged."""
+def test_a_rows_hash_depends_on_the_previous_hash() -> None:
+    """Otherwise rows could be swapped unnoticed."""
     assert chain(GENESIS, 1, 1, "b", "k", b"{}") != chain(b"\1" * 32, 1, 1, "b", "k", b"{}")
 
 
-def test_another_hubs_journal_of_the_same_length_is_not_ours(tmp_path: Path) -> None:
-    """The mark knows the hash of the last row."""
+def test_another_hubs_journal_of_the_same_length_is_rejected(tmp_path: Path) -> None:
+    """The mark file stores the hash of the last row."""
     for name in ("one", "other"):
         (tmp_path / name).mkdir()
         with running(tmp_path / name) as rig:
@@ -212,16 +213,16 @@ def three(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_a_journal_that_is_gone_is_not_made_anew(three: Path) -> None:
-    """Not even as an empty file, which the next look would take for a beginning."""
+def test_a_deleted_journal_is_not_recreated(three: Path) -> None:
+    """Even an empty file would look like a new journal the next time it is opened."""
     os.unlink(three / "journal.db")
     with pytest.raises(JournalBroken, match="is gone"):
         Journal(str(three))
     assert not (three / "journal.db").exists()
 
 
-def test_an_event_of_a_newer_version_is_said_to_be_one(three: Path) -> None:
-    """Well chained, but not understood."""
+def test_an_event_of_a_newer_version_is_refused_with_advice_to_upgrade(three: Path) -> None:
+    """The event's hash is valid, but its kind is unknown."""
     with closing(sqlite3.connect(three / "journal.db")) as connection, connection:
         last = connection.execute("SELECT hash FROM events WHERE seq = 3").fetchone()[0]
         digest = chain(last, 4, 1, "b", "from_the_future", b"{}")
@@ -230,8 +231,8 @@ def test_an_event_of_a_newer_version_is_said_to_be_one(three: Path) -> None:
         replayed(three)
 
 
-def test_a_torn_slot_of_the_mark_is_no_mark(three: Path) -> None:
-    """A digit of its seq differs; the checksum tells."""
+def test_a_torn_slot_of_the_mark_file_is_ignored(three: Path) -> None:
+    """The checksum reveals that one digit of the slot's ``seq`` has changed."""
     path = three / "journal.mark"
     marks = MarkFile(str(path))
     newest = marks.read()
@@ -244,8 +245,8 @@ def test_a_torn_slot_of_the_mark_is_no_mark(three: Path) -> None:
     marks.close()
 
 
-def test_one_snapshot_alone_lets_nothing_be_forgotten(three: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Were it damaged, the rows before it are all there is."""
+def test_nothing_is_compacted_while_there_is_only_one_snapshot(three: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """If that snapshot were damaged, the earlier rows would be the only copy of the state."""
     monkeypatch.setattr(journal, "KEPT_EVENTS", 0)
     opened = Journal(str(three))
     state = opened.replay()
@@ -257,13 +258,13 @@ def test_one_snapshot_alone_lets_nothing_be_forgotten(three: Path, monkeypatch: 
 
 
 def test_inv_ef_1_a_snapshot_without_claims_keeps_the_epoch() -> None:
-    """It stands nowhere else then."""
+    """Without claims, the epoch cannot be derived from anything else."""
     state = after(after(State(), take("t1"), 0.0), give("t1"), 1.0)
     assert restore(capture(state, b"")).epoch == state.epoch == 1
 
 
-def test_inv_ef_1_without_mark_and_tail_an_import_goes_far_above(three: Path) -> None:
-    """Nobody knows which epochs were issued, so many are passed over."""
+def test_inv_ef_1_an_import_skips_many_epochs_if_mark_and_last_events_are_lost(three: Path) -> None:
+    """It is then unknown which epochs were issued."""
     os.unlink(three / "journal.mark")
     with closing(sqlite3.connect(three / "journal.db")) as connection, connection:
         connection.execute("DELETE FROM events WHERE seq > 1")
@@ -273,7 +274,7 @@ def test_inv_ef_1_without_mark_and_tail_an_import_goes_far_above(three: Path) ->
 
 
 def test_an_export_whose_head_was_altered_is_not_imported(three: Path) -> None:
-    """The rows hold together; what is said of them does not."""
+    """The rows are consistent, but the export's summary of them is not."""
     export_and_repair.export(str(three), str(three / "out"))
     whole = (three / "out").read_bytes()
     bad = whole.replace(b'"epoch":3', b'"epoch":1', 1)
@@ -283,8 +284,8 @@ def test_an_export_whose_head_was_altered_is_not_imported(three: Path) -> None:
         import_journal(str(three), str(three / "bad"))
 
 
-def test_a_failed_append_wakes_those_who_wait(tmp_path: Path) -> None:
-    """What the disk tells after a recovery may have freed what they wait for."""
+def test_waiting_claims_are_retried_after_a_failed_append(tmp_path: Path) -> None:
+    """The append may have reached the disk and freed the paths, which shows only after the recovery."""
     with running(tmp_path, open_store=FailingStore) as rig:
         rig.answer(take("t1"))
         got: list[Any] = []
@@ -301,7 +302,7 @@ def test_a_failed_append_wakes_those_who_wait(tmp_path: Path) -> None:
 def test_a_bug_in_the_writer_ends_the_hub_instead_of_leaving_everyone_waiting(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Whoever put it together is told, and lets the process end."""
+    """The writer calls ``on_bug``, with which the hub's creator ends the process."""
     told = threading.Event()
     monkeypatch.setattr(threading, "excepthook", lambda _: None)
     log = Journal(str(tmp_path))
@@ -314,8 +315,8 @@ def test_a_bug_in_the_writer_ends_the_hub_instead_of_leaving_everyone_waiting(
     log.close()
 
 
-def test_inv_ll_1_a_claim_of_ones_own_that_is_over_covers_nothing() -> None:
-    """At the instant of its expiry a path is unclaimed again, also for whoever held it."""
+def test_inv_ll_1_an_agents_own_expired_claim_covers_nothing() -> None:
+    """From the instant of expiry, the path is unclaimed for its former holder too."""
     state = after(State(), take(ttl_s=60.0), 0.0)
     for now, unclaimed in ((59.9, 0), (60.0, 1)):
         verdict = Verdict(state, Query("ana", "", "wt:1", "commit", "refuse"), now)

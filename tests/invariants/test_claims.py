@@ -22,7 +22,7 @@ from tests.hub.services import FakeClock, give, running, take
 
 
 def test_inv_me_1_a_live_task_is_refused_to_another_agent(tmp_path: Path) -> None:
-    """LEASE_LIVE, and the incumbent is left as it was."""
+    """The reason is LEASE_LIVE, and the holder's claim keeps its epoch."""
     with running(tmp_path) as rig:
         first = rig.answer(take("t1", "ana", ("a",)))
         assert rig.reason(take("t1", "ben", ("z",))) == "LEASE_LIVE"
@@ -33,7 +33,7 @@ def test_inv_me_1_a_live_task_is_refused_to_another_agent(tmp_path: Path) -> Non
     ("held", "asked"), [("src", "src"), ("src", "src/a.py"), ("src/a.py", "src"), ("", "x"), ("x", "")]
 )
 def test_inv_me_2_equal_ancestor_and_descendant_are_refused(tmp_path: Path, held: str, asked: str) -> None:
-    """Overlap is by ancestry, and symmetric."""
+    """Two paths overlap if they are equal or one contains the other, whichever is claimed first."""
     with running(tmp_path) as rig:
         rig.answer(take("t1", "ana", (held,) if held else ()))
         assert rig.reason(take("t2", "ben", (asked,) if asked else ())) == "SCOPE_CONFLICT"
@@ -48,15 +48,14 @@ def test_inv_me_2_a_shared_string_prefix_is_no_overlap(tmp_path: Path, held: str
 
 
 def test_inv_me_2_a_refused_claim_of_two_paths_keeps_neither(tmp_path: Path) -> None:
-    """All or nothing."""
     with running(tmp_path) as rig:
         rig.answer(take("t1", "ana", ("src",)))
         assert rig.reason(take("t2", "ben", ("docs", "src/a"))) == "SCOPE_CONFLICT"
         rig.answer(take("t3", "cyd", ("docs",)))
 
 
-def test_what_a_task_lets_go_is_told(tmp_path: Path) -> None:
-    """Paths that replace others, and the rest of a tree that is narrowed; nothing where it is renewed or widened."""
+def test_the_answer_to_a_claim_lists_the_paths_it_freed(tmp_path: Path) -> None:
+    """Replacing or narrowing a task's paths frees some. Renewing or widening frees none."""
     with running(tmp_path) as rig:
         rig.answer(take("t1", "ana", ("docs", "src/a")))
         assert "freed" not in rig.answer(take("t1", "ana", None))
@@ -74,8 +73,8 @@ def test_inv_me_2_own_claims_never_block_their_owner(tmp_path: Path) -> None:
         rig.answer(take("t2", "ana", ("src",)))
 
 
-def test_inv_me_2_shared_trees_compare_folded_and_show_as_spelled(tmp_path: Path) -> None:
-    """Hosts differ in case and composition; one file has one holder."""
+def test_inv_me_2_shared_claims_ignore_case_and_composition_but_keep_their_spelling(tmp_path: Path) -> None:
+    """Hosts may spell one file differently, and it must still have only one holder."""
     with running(tmp_path) as rig:
         claim = rig.answer(take("t1", "ana", ("Docs/Résumé.md", "docs/re\u0301sume\u0301.md"), worktree=""))
         assert "Docs/Résumé.md" in claim["paths"]
@@ -85,7 +84,7 @@ def test_inv_me_2_shared_trees_compare_folded_and_show_as_spelled(tmp_path: Path
 
 
 def test_inv_me_3_different_trees_never_contend(tmp_path: Path) -> None:
-    """Other worktree, other namespace's shared tree: other files."""
+    """Different worktrees, and the shared trees of different namespaces, have different files."""
     with running(tmp_path) as rig:
         rig.answer(take("t1", "ana", (), worktree="wt:1"))
         rig.answer(take("t2", "ben", (), worktree="wt:2"))
@@ -93,8 +92,11 @@ def test_inv_me_3_different_trees_never_contend(tmp_path: Path) -> None:
         rig.answer(take("t3", "dee", (), worktree="", namespace="two"))
 
 
-def test_inv_me_3_who_holds_the_same_in_a_tree_besides_is_told(tmp_path: Path) -> None:
-    """Of a checkout and the shared tree of its project, in either order; of no other pair, nor what is over or own."""
+def test_inv_me_3_a_grant_lists_overlaps_between_a_checkout_and_the_shared_tree(tmp_path: Path) -> None:
+    """This works in both directions, within one project.
+
+    Other pairs of trees, expired claims and the agent's own claims are not listed.
+    """
     with running(tmp_path) as rig:
         for tree, project in (("wt:1", "one"), ("wt:2", "one"), ("wt:3", "two")):
             rig.do(RegisterWorktree(worktree=tree, root=f"/{tree}", namespace=project))
@@ -114,7 +116,7 @@ def test_inv_me_3_who_holds_the_same_in_a_tree_besides_is_told(tmp_path: Path) -
 
 
 def test_inv_me_3_a_shared_claim_stops_only_a_request_that_heeds_it(tmp_path: Path) -> None:
-    """Not that of its own session, nor one from inside its run."""
+    """It does not stop a request from the holder's own session, or from inside the holder's run."""
     with running(tmp_path) as rig:
         rig.answer(take("s", "ana", ("Src",), worktree="", process="7:start"))
         assert rig.reason(take("t1", "ben", ("src/a",), heeds_shared=True)) == "SCOPE_CONFLICT"
@@ -126,7 +128,7 @@ def test_inv_me_3_a_shared_claim_stops_only_a_request_that_heeds_it(tmp_path: Pa
 
 
 @pytest.mark.parametrize("in_team", [False, True])
-def test_inv_me_3_the_earlier_claim_commits_only_outside_a_team(tmp_path: Path, in_team: bool) -> None:
+def test_inv_me_3_a_later_shared_claim_blocks_a_commit_only_in_a_team(tmp_path: Path, in_team: bool) -> None:
     with running(tmp_path) as rig:
         rig.answer(take("t", "ben", ("src/a",), namespace="one"))
         rig.answer(take("s", "ana", ("src",), worktree="", namespace="one"))
@@ -136,7 +138,8 @@ def test_inv_me_3_the_earlier_claim_commits_only_outside_a_team(tmp_path: Path, 
         assert verdict.refused is in_team
 
 
-def test_inv_me_3_a_handoff_keeps_the_order_and_puts_no_claim_behind_a_shared_one(tmp_path: Path) -> None:
+def test_inv_me_3_a_handoff_keeps_the_order_of_checkout_and_shared_claims(tmp_path: Path) -> None:
+    """A handoff is refused if it would leave a later claim blocked by another agent's shared claim."""
     with running(tmp_path) as rig:
         rig.answer(take("early", "ana", ("src/a",), heeds_shared=True))
         rig.answer(take("s", "ana", ("src",), worktree=""))
@@ -161,7 +164,7 @@ def test_inv_me_3_claims_keep_their_order_when_they_move_to_another_namespace(tm
 
 
 def test_inv_me_4_the_whole_tree_excludes_everything(tmp_path: Path) -> None:
-    """An empty set conflicts with every other claim there, empty or not."""
+    """A claim without paths covers the whole tree, and so conflicts with every other agent's claim there."""
     with running(tmp_path) as rig:
         rig.answer(take("t1", "ana", ()))
         assert rig.reason(take("t2", "ben", ())) == "SCOPE_CONFLICT"
@@ -177,8 +180,8 @@ def test_inv_me_5_the_cap_counts_by_principal_not_by_name(tmp_path: Path) -> Non
         rig.answer(take("more", "fresh", ("x",), principal="uid:2"))
 
 
-def test_inv_me_5_leases_that_are_over_do_not_count(tmp_path: Path) -> None:
-    """The cap is on live claims, written down as expired or not."""
+def test_inv_me_5_expired_leases_do_not_count_towards_the_cap(tmp_path: Path) -> None:
+    """This holds even before their expiry is recorded."""
     clock = FakeClock()
     with running(tmp_path, clock) as rig:
         for number in range(MAX_CLAIMS_PER_AGENT):
@@ -187,8 +190,8 @@ def test_inv_me_5_leases_that_are_over_do_not_count(tmp_path: Path) -> None:
         rig.answer(take("more", "ana", ("x",)))
 
 
-def test_inv_ll_4_renewal_is_free_at_the_cap_and_makes_no_second_hold(tmp_path: Path) -> None:
-    """Fresh epoch, later end, same single entry."""
+def test_inv_ll_4_a_renewal_is_allowed_at_the_cap_and_adds_no_claim(tmp_path: Path) -> None:
+    """The existing claim gets a new epoch and a later end."""
     clock = FakeClock()
     with running(tmp_path, clock) as rig:
         claims = [rig.answer(take(f"t{n}", "ana", (f"d{n}",))) for n in range(MAX_CLAIMS_PER_AGENT)]
@@ -200,7 +203,7 @@ def test_inv_ll_4_renewal_is_free_at_the_cap_and_makes_no_second_hold(tmp_path: 
 
 
 def test_inv_ef_1_epochs_rise_over_claims_renewals_and_takeovers(tmp_path: Path) -> None:
-    """Strictly, whoever claims what."""
+    """Epochs rise strictly, across all agents and tasks."""
     clock = FakeClock()
     with running(tmp_path, clock) as rig:
         epochs = [rig.answer(take("t1"))["epoch"], rig.answer(take("t1"))["epoch"], rig.answer(take("t2"))["epoch"]]
@@ -210,7 +213,6 @@ def test_inv_ef_1_epochs_rise_over_claims_renewals_and_takeovers(tmp_path: Path)
 
 
 def test_inv_ef_2_a_stale_epoch_releases_nothing(tmp_path: Path) -> None:
-    """Whoever acts on an older lease is told that it moved on."""
     with running(tmp_path) as rig:
         old = rig.answer(take("t1"))["epoch"]
         new = rig.answer(take("t1"))["epoch"]
@@ -219,7 +221,7 @@ def test_inv_ef_2_a_stale_epoch_releases_nothing(tmp_path: Path) -> None:
 
 
 def test_only_the_owner_releases(tmp_path: Path) -> None:
-    """NOT_OWNER for another agent, NOT_HELD for what nobody holds."""
+    """Another agent gets NOT_OWNER. Releasing a task that nobody holds gives NOT_HELD."""
     with running(tmp_path) as rig:
         rig.answer(take("t1", "ana"))
         assert rig.reason(give("t1", "ben")) == "NOT_OWNER"
@@ -227,8 +229,8 @@ def test_only_the_owner_releases(tmp_path: Path) -> None:
         assert rig.reason(give("t1", "ana")) == "NOT_HELD"
 
 
-def test_inv_ll_1_a_lease_at_its_end_is_over(tmp_path: Path) -> None:
-    """``lease_expires_at <= now`` is not live, to the instant."""
+def test_inv_ll_1_a_lease_expires_exactly_at_its_end(tmp_path: Path) -> None:
+    """A lease with ``lease_expires_at <= now`` is not live."""
     clock = FakeClock()
     with running(tmp_path, clock) as rig:
         end = rig.answer(take("t1", "ana", ttl_s=30.0))["lease_expires_at"]
@@ -253,7 +255,7 @@ def test_inv_ll_2_expiry_frees_the_task_and_is_on_record(tmp_path: Path) -> None
 
 
 @pytest.mark.parametrize("bad", [float("nan"), float("inf"), -float("inf"), "90", True, None, 10**400, [1]])
-def test_inv_ll_3_what_is_no_finite_number_means_the_default(bad: object) -> None:
+def test_inv_ll_3_a_ttl_that_is_not_a_finite_number_becomes_the_default(bad: object) -> None:
     """A lease is never unbounded."""
     assert clamp_ttl(bad) == DEFAULT_TTL_SECONDS
 
@@ -261,12 +263,11 @@ def test_inv_ll_3_what_is_no_finite_number_means_the_default(bad: object) -> Non
 @pytest.mark.parametrize(
     ("asked", "given"), [(1, MINIMUM_TTL_SECONDS), (-5, MINIMUM_TTL_SECONDS), (1e12, MAXIMUM_TTL_SECONDS), (90, 90.0)]
 )
-def test_inv_ll_3_every_ttl_is_clamped(asked: float, given: float) -> None:
-    """Into the window of the contract."""
+def test_inv_ll_3_a_ttl_is_clamped_between_minimum_and_maximum(asked: float, given: float) -> None:
     assert clamp_ttl(asked) == given
 
 
-def test_widening_unites_and_the_root_swallows(tmp_path: Path) -> None:
+def test_widening_adds_paths_and_the_whole_tree_absorbs_all_others(tmp_path: Path) -> None:
     """``add`` keeps what is held; adding the whole tree claims the whole tree."""
     with running(tmp_path) as rig:
         rig.answer(take("t1", "ana", ("a",)))
@@ -276,7 +277,7 @@ def test_widening_unites_and_the_root_swallows(tmp_path: Path) -> None:
 
 
 def test_a_task_has_one_tree_at_a_time(tmp_path: Path) -> None:
-    """Another tree for a held task is INVALID_SCOPE; none given keeps it; none held needs paths."""
+    """Naming another tree for a held task is INVALID_SCOPE, and naming none keeps the tree. A new task needs paths."""
     with running(tmp_path) as rig:
         rig.answer(take("t1", "ana", ("a",)))
         assert rig.reason(take("t1", "ana", ("a",), worktree="wt:2")) == "INVALID_SCOPE"
@@ -284,8 +285,8 @@ def test_a_task_has_one_tree_at_a_time(tmp_path: Path) -> None:
         assert rig.reason(take("t9", "ana", None)) == "INVALID_SCOPE"
 
 
-def test_activity_extends_only_when_a_quarter_is_used(tmp_path: Path) -> None:
-    """The end moves; epoch and version stay; a fresh lease writes no event."""
+def test_activity_extends_a_lease_only_after_a_quarter_of_it_has_passed(tmp_path: Path) -> None:
+    """The epoch and the version do not change. Earlier activity writes no event."""
     clock = FakeClock()
     with running(tmp_path, clock) as rig:
         granted = rig.answer(take("t1", "ana", ttl_s=100.0))
@@ -299,8 +300,8 @@ def test_activity_extends_only_when_a_quarter_is_used(tmp_path: Path) -> None:
         assert (claim["epoch"], claim["version"]) == (granted["epoch"], granted["version"])
 
 
-def test_expiry_is_a_fact_that_only_a_due_lease_becomes(tmp_path: Path) -> None:
-    """A sweep proposes; what was extended meanwhile stays."""
+def test_a_sweep_does_not_expire_a_lease_that_is_not_due(tmp_path: Path) -> None:
+    """A sweep only names candidates, since a lease may have been extended in the meantime."""
     clock = FakeClock()
     with running(tmp_path, clock) as rig:
         rig.answer(take("t1", "ana", ttl_s=3600.0))
@@ -309,7 +310,7 @@ def test_expiry_is_a_fact_that_only_a_due_lease_becomes(tmp_path: Path) -> None:
 
 
 def test_inv_ll_4_a_renewal_keeps_the_length_of_its_lease(tmp_path: Path) -> None:
-    """Without a length of its own it never shortens one."""
+    """A renewal without a TTL reuses the lease's TTL, and so never shortens it."""
     clock = FakeClock()
     with running(tmp_path, clock) as rig:
         long = rig.answer(take("t1", ttl_s=90_000.0))
@@ -319,7 +320,7 @@ def test_inv_ll_4_a_renewal_keeps_the_length_of_its_lease(tmp_path: Path) -> Non
 
 
 def test_inv_ef_2_a_renewal_can_be_fenced(tmp_path: Path) -> None:
-    """With an epoch it renews that very lease or nothing."""
+    """A renewal that names an epoch succeeds only for the lease with that epoch."""
     with running(tmp_path) as rig:
         assert rig.reason(take("t1", epoch=3)) == "NOT_HELD"
         epoch = rig.answer(take("t1"))["epoch"]
@@ -327,16 +328,16 @@ def test_inv_ef_2_a_renewal_can_be_fenced(tmp_path: Path) -> None:
         rig.answer(take("t1", paths=None, epoch=epoch))
 
 
-def test_inv_me_5_a_renewal_is_charged_to_who_renews(tmp_path: Path) -> None:
-    """The same name through another account: from then on that one's budget, and no longer the other's."""
+def test_inv_me_5_a_renewal_is_charged_to_the_renewing_principal(tmp_path: Path) -> None:
+    """If the same agent name renews from another account, the claim moves to that account's quota."""
     with running(tmp_path) as rig:
         rig.answer(take("t1"))
         rig.answer(take("t1", principal="uid:2", paths=("other",)))
         assert {name: list(held) for name, held in rig.hub.state.by_principal.items()} == {"uid:2": [("", "t1")]}
 
 
-def test_leases_of_a_clock_gone_wild_keep_what_was_left_of_them(tmp_path: Path) -> None:
-    """A machine that once stood decades ahead must not hold paths for decades, nor let go of what is held."""
+def test_leases_keep_their_remaining_time_when_the_clock_is_set_back(tmp_path: Path) -> None:
+    """The clock was decades ahead. Its leases must neither last for decades nor end at once."""
     wild, right = FakeClock(4_000_000_000.0), FakeClock(1_800_000_000.0)
     with running(tmp_path, wild) as rig:
         rig.answer(take("old", "ana", ("a",), ttl_s=600.0))

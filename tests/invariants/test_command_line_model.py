@@ -1,6 +1,9 @@
-"""Seeded runs of claims, handoffs, takeovers, expiry, undos, crashes and commits, against a model of the invariants.
+"""Random sequences of real commands, compared with a simple model of who holds which task.
 
-The model imports nothing from the product. Spec: INV-ME-1, INV-ME-2, INV-EF-1, INV-EF-2, INV-CR-2, INV-CR-3, INV-RR-1
+The seeded sequences mix claims, handoffs, takeovers, expiry, undos, crashes and commits. The model imports nothing from
+the product, so it cannot share a bug with it.
+
+Spec: INV-ME-1, INV-ME-2, INV-EF-1, INV-EF-2, INV-CR-2, INV-CR-3, INV-RR-1
 """
 
 import os
@@ -25,7 +28,7 @@ SUCCESSION_STEPS = ("claim", "handoff", "take_over", "undo", "finish", "kill_hub
 
 @dataclass
 class Task:
-    """``unfinished``: the files that its holders have written and not committed."""
+    """The model of a held task. ``unfinished`` lists the files that its holders have written and not committed."""
 
     holder: object
     folders: set
@@ -34,7 +37,7 @@ class Task:
 
 
 class Run:
-    """Each step types a command, and compares its outcome with what the model expects."""
+    """One random sequence. Each step runs commands, and compares their outcome with what the model expects."""
 
     def __init__(self, box, start_session, seed):
         self.box, self.start_session = box, start_session
@@ -58,7 +61,7 @@ class Run:
         self.tasks[name].epoch = self.highest_epoch = answer["epoch"]
 
     def fenced(self, name, line):
-        """Only the holder gets it through, and only with the current epoch."""
+        """Run ``line`` as the task's holder, after checking that it fails with a stale epoch or as another agent."""
         task = self.tasks[name]
         assert "STALE_EPOCH" in self.type(task.holder, f"{line} --epoch {task.epoch - 1}").text
         assert self.type(self.other_than(task.holder), f"{line} --epoch {task.epoch}").code
@@ -125,7 +128,7 @@ class Run:
             task.unfinished.clear()
 
     def crash(self, name):
-        """The holder is killed. A new session takes its tasks by the printed advice."""
+        """Kill the holder. A new session then takes its tasks by following the advice in the refusals."""
         dead = self.tasks[name].holder
         self.checkpoint(name)
         dead.exit(suddenly=True)
@@ -163,7 +166,10 @@ class Run:
 
 
 class SuccessionRun(Run):
-    """Tasks change hands beside a third agent and the person. A commit has all passed work, and no other."""
+    """A sequence in which tasks change hands, while a third agent and the user have uncommitted work too.
+
+    A successor's commit must contain all the work that it has taken over, and no other agent's or the user's.
+    """
 
     def __init__(self, box, start_session, seed):
         super().__init__(box, start_session, seed)
@@ -260,5 +266,5 @@ def test_the_commands_agree_with_the_model(box, claude, seed):
 
 
 @pytest.mark.parametrize("seed", range(10 if LONG else 1))
-def test_a_successor_commits_the_passed_work_and_nothing_else(box, claude, seed):
+def test_a_successor_commits_the_work_it_took_over_and_nothing_else(box, claude, seed):
     SuccessionRun(box, claude, seed).play((*SUCCESSION_STEPS * 2, "expire"))

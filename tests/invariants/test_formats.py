@@ -1,4 +1,4 @@
-"""What a later release stored: unknown fields are ignored, a newer format is refused and left as it is."""
+"""Data that a later release has stored: unknown fields are ignored, and a newer format is refused untouched."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def newer_file(directory):
 
 
 def newer_file_of_a_killed_hub(directory):
-    """The marker is only in the WAL."""
+    """Set the newer version only in the WAL, as a hub that was killed would leave it."""
     with closing(sqlite3.connect(directory / "journal.db")) as connection:
         connection.execute("PRAGMA user_version=2")
         shutil.copytree(directory, directory.with_name("killed"))
@@ -81,7 +81,7 @@ def newer_row(directory):
 
 
 def contents(directory):
-    """SQLite's index of the WAL, and an empty WAL, hold no data."""
+    """Return the bytes of each file, except for empty files and SQLite's WAL index, which hold no data."""
     files = [file for file in directory.rglob("*") if not file.name.endswith("-shm") and file.stat().st_size]
     return {file: file.read_bytes() for file in files}
 

@@ -24,7 +24,7 @@ TASK: Fields = {"agent": "ana", "namespace": "", "task_id": "t1"}
 
 
 def task(other: Fields) -> Fields:
-    """The usual task, with other words in it."""
+    """Return `TASK` with the fields in ``other`` replaced."""
     return TASK | other
 
 
@@ -36,7 +36,7 @@ def save(data: Any, agent: str = "ana") -> SaveCheckpoint:
     return SaveCheckpoint(**task({"agent": agent}), data=data)
 
 
-def test_inv_ef_3_an_update_counts_and_compares_versions(tmp_path: Path) -> None:
+def test_inv_ef_3_an_update_checks_and_increments_the_version(tmp_path: Path) -> None:
     """A stale writer cannot clobber a newer value."""
     with running(tmp_path) as rig:
         granted = rig.answer(take("t1"))
@@ -50,7 +50,7 @@ def test_inv_ef_3_an_update_counts_and_compares_versions(tmp_path: Path) -> None
 
 @pytest.mark.parametrize("verb", [UpdateTask, HandOff, SaveCheckpoint, ReleaseClaim])
 def test_inv_ef_2_every_verb_is_fenced(tmp_path: Path, verb: Callable[..., Any]) -> None:
-    """A superseded epoch does nothing; another agent does nothing; an ended task does nothing."""
+    """Each command is refused for an old epoch, for another agent, and for a task that is not held."""
     extra: Fields = {"to": "ben"} if verb is HandOff else {"data": 1} if verb is SaveCheckpoint else {}
     with running(tmp_path) as rig:
         assert rig.reason(verb(**TASK, **extra)) == "NOT_HELD"
@@ -63,7 +63,7 @@ def test_inv_ef_2_every_verb_is_fenced(tmp_path: Path, verb: Callable[..., Any])
 
 
 def test_inv_cr_2_a_handoff_moves_everything_at_once(tmp_path: Path) -> None:
-    """Scope, status and checkpoint stay; epoch is fresh, version reset, the giver fenced out."""
+    """Paths, status and checkpoint are kept. The epoch is new, the version is reset, and the giver is locked out."""
     with running(tmp_path) as rig:
         rig.answer(take("t1"))
         rig.answer(save({"step": 3}))
@@ -77,8 +77,8 @@ def test_inv_cr_2_a_handoff_moves_everything_at_once(tmp_path: Path) -> None:
         assert rig.hub.state.claims["", "t1"].owner == "ben"
 
 
-def test_inv_cr_2_a_handoff_never_gives_what_a_third_party_holds(tmp_path: Path) -> None:
-    """The giver's other claim counts as a third party's; the recipient's own do not."""
+def test_inv_cr_2_a_handoff_is_refused_if_it_would_create_an_overlap(tmp_path: Path) -> None:
+    """The giver's other claim counts as a conflict. A handoff to oneself is invalid."""
     with running(tmp_path) as rig:
         rig.answer(take("t1", "ana", ("src",)))
         rig.answer(take("t2", "ana", ("src/a",)))
@@ -89,7 +89,7 @@ def test_inv_cr_2_a_handoff_never_gives_what_a_third_party_holds(tmp_path: Path)
 
 
 def test_inv_me_5_a_handoff_is_charged_to_its_recipient(tmp_path: Path) -> None:
-    """By the principal last seen for that name; without one, by the giver's, which is not charged twice."""
+    """It counts against the principal last seen with that name. For an unknown name, it stays with the giver's."""
     with running(tmp_path) as rig:
         for number in range(MAX_CLAIMS_PER_AGENT):
             rig.answer(take(f"b{number}", "ben", (f"b{number}",), principal="uid:2"))
@@ -120,8 +120,8 @@ def test_inv_cr_3_a_release_drops_the_checkpoint(tmp_path: Path) -> None:
         assert rig.answer(take("t1"))["checkpoint"] is None
 
 
-def test_inv_cr_3_a_forced_release_keeps_it(tmp_path: Path) -> None:
-    """Work that was taken away goes on where it stood; the audit says who, from whom and why."""
+def test_inv_cr_3_a_forced_release_keeps_the_checkpoint(tmp_path: Path) -> None:
+    """The next holder can resume the work. The journal records who forced the release, and why."""
     with running(tmp_path) as rig:
         epoch = rig.answer(take("t1"))["epoch"]
         rig.answer(save("x"))
@@ -133,8 +133,7 @@ def test_inv_cr_3_a_forced_release_keeps_it(tmp_path: Path) -> None:
         assert b'"by":"ben"' in record.body and b"gone home" in record.body
 
 
-def test_a_checkpoint_has_a_size(tmp_path: Path) -> None:
-    """TOO_LARGE, and the one before stays."""
+def test_an_oversized_checkpoint_is_refused_and_the_previous_one_is_kept(tmp_path: Path) -> None:
     with running(tmp_path) as rig:
         rig.answer(take("t1"))
         rig.answer(save("small"))
@@ -143,7 +142,7 @@ def test_a_checkpoint_has_a_size(tmp_path: Path) -> None:
 
 
 def test_inv_cr_1_all_verbs_apply_once(tmp_path: Path) -> None:
-    """Under one key an update counts once, a handoff stamps one epoch."""
+    """When repeated with the same idempotency key, an update adds one version and a handoff issues one epoch."""
     with running(tmp_path) as rig:
         rig.answer(take("t1"))
         update = keyed(UpdateTask(**TASK, note="n"))
@@ -154,7 +153,7 @@ def test_inv_cr_1_all_verbs_apply_once(tmp_path: Path) -> None:
 
 
 def test_waiting_claims_are_tried_in_order_of_arrival(tmp_path: Path) -> None:
-    """The first gets it, the second when the first is done; nothing is reserved meanwhile."""
+    """The second waiter is granted after the first has released. A claim of other paths need not wait."""
     with running(tmp_path) as rig:
         rig.answer(take("t1", "ana"))
         first, second = Asker(rig, take("t2", "ben")), Asker(rig, take("t3", "cyd"))
@@ -168,10 +167,10 @@ def test_waiting_claims_are_tried_in_order_of_arrival(tmp_path: Path) -> None:
         assert second.word == "granted"
 
 
-def test_only_what_a_waiting_claim_waits_for_has_it_decided_again(
+def test_a_waiting_claim_is_retried_only_when_its_paths_are_freed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """However much is claimed and released meanwhile, and however often the holder renews its claim or widens it."""
+    """Unrelated claims and releases cause no retry. Neither does a renewal or a widening by the holder."""
     decided: list[str] = []
 
     def noted(state: State, command: Command, now: float) -> Outcome:
@@ -194,8 +193,8 @@ def test_only_what_a_waiting_claim_waits_for_has_it_decided_again(
         assert decided.count("t2") == 2 and waiter.word == "granted"
 
 
-def test_a_wait_ends_with_its_patience_its_connection_or_the_hub(tmp_path: Path) -> None:
-    """The refusal that it had all the while is its answer."""
+def test_a_wait_ends_on_timeout_disconnection_or_hub_shutdown(tmp_path: Path) -> None:
+    """The waiter then gets the refusal that made it wait."""
     clock = FakeClock()
     with running(tmp_path, clock) as rig:
         rig.answer(take("t1", "ana"))
@@ -215,7 +214,6 @@ def test_a_wait_ends_with_its_patience_its_connection_or_the_hub(tmp_path: Path)
 
 
 def test_a_wait_ends_when_the_holder_s_lease_does(tmp_path: Path) -> None:
-    """Expiry frees as a release does."""
     clock = FakeClock()
     with running(tmp_path, clock) as rig:
         rig.answer(take("t1", "ana", ttl_s=30.0))
@@ -225,8 +223,8 @@ def test_a_wait_ends_when_the_holder_s_lease_does(tmp_path: Path) -> None:
         assert waiter.word == "granted"
 
 
-def test_a_circle_of_waiters_is_refused(tmp_path: Path) -> None:
-    """Also a long one: it would never end."""
+def test_a_cycle_of_waiters_is_refused(tmp_path: Path) -> None:
+    """This cycle has three agents, who would otherwise wait for each other forever."""
     with running(tmp_path) as rig:
         for agent in ("ana", "ben", "cyd"):
             rig.answer(take(agent, agent, (agent,)))
@@ -238,8 +236,7 @@ def test_a_circle_of_waiters_is_refused(tmp_path: Path) -> None:
         assert ben.word == "granted"
 
 
-def test_waiting_writes_its_denial_once(tmp_path: Path) -> None:
-    """However often it is tried."""
+def test_a_waiting_claims_denial_is_recorded_once(tmp_path: Path) -> None:
     clock = FakeClock()
     with running(tmp_path, clock) as rig:
         rig.answer(take("t1", "ana"))
@@ -253,8 +250,7 @@ def test_waiting_writes_its_denial_once(tmp_path: Path) -> None:
         assert kinds.count("claim_denial") == 1
 
 
-def test_waiting_many_and_releasing_serves_each_once(tmp_path: Path) -> None:
-    """Fifty wait for one path; each holds it in turn, nobody twice."""
+def test_fifty_waiters_for_one_path_are_each_served_once_in_order(tmp_path: Path) -> None:
     with running(tmp_path) as rig:
         rig.answer(take("t0", "a0"))
         done = threading.Event()

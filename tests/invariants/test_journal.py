@@ -33,7 +33,7 @@ def engine(request: pytest.FixtureRequest) -> str:
 
 
 class SlowStore(SqliteStore):
-    """Waits in the middle of an append until it is let go."""
+    """A store whose appends block after `hold`, until ``go_on`` is set."""
 
     entered = threading.Event()
     go_on = threading.Event()
@@ -67,7 +67,7 @@ def test_inv_ja_1_nothing_is_visible_before_its_event_is_committed(tmp_path: Pat
 
 
 def test_inv_ja_2_a_failed_append_publishes_nothing_and_answers_unknown(tmp_path: Path, engine: str) -> None:
-    """503 JOURNAL_UNAVAILABLE, no grant, and after recovery the task is free."""
+    """The answer is JOURNAL_UNAVAILABLE (503), nothing is granted, and the task is free after the recovery."""
     with running(tmp_path, open_store=FailingStore, database=engine) as rig:
         FailingStore.fail = "before"
         assert rig.reason(keyed(take("t1"))) == "JOURNAL_UNAVAILABLE"
@@ -77,7 +77,7 @@ def test_inv_ja_2_a_failed_append_publishes_nothing_and_answers_unknown(tmp_path
 
 
 def test_inv_ja_2_a_commit_that_raised_but_happened_is_found_on_the_disk(tmp_path: Path, engine: str) -> None:
-    """The journal decides: the claim lives, and the retry under its key learns the first answer."""
+    """After the recovery the claim exists, and a retry with its key gets the original answer."""
     with running(tmp_path, open_store=FailingStore, database=engine) as rig:
         FailingStore.fail = "after"
         assert rig.reason(keyed(take("t1"))) == "JOURNAL_UNAVAILABLE"
@@ -88,8 +88,8 @@ def test_inv_ja_2_a_commit_that_raised_but_happened_is_found_on_the_disk(tmp_pat
     assert engine or (tmp_path / "journal.db.suspect").exists()
 
 
-def test_inv_ja_3_a_caller_that_goes_away_leaves_the_outcome_to_the_journal(tmp_path: Path, engine: str) -> None:
-    """Stopping while commands are queued commits them first."""
+def test_inv_ja_3_queued_commands_are_committed_before_the_hub_stops(tmp_path: Path, engine: str) -> None:
+    """This holds even if no caller waits for the answer."""
     with running(tmp_path, database=engine) as rig:
         for number in range(50):
             rig.hub.submit(take(f"t{number}", paths=(f"d{number}",)), lambda _: None)
@@ -98,7 +98,7 @@ def test_inv_ja_3_a_caller_that_goes_away_leaves_the_outcome_to_the_journal(tmp_
 
 
 def test_inv_ja_4_claims_are_committed_in_wal_mode_with_full_sync(tmp_path: Path) -> None:
-    """What SQLite was told, read from SQLite."""
+    """The settings are read back from SQLite itself."""
     told: list[str] = []
     with running(tmp_path) as rig:
         store = rig.journal._store
@@ -111,7 +111,6 @@ def test_inv_ja_4_claims_are_committed_in_wal_mode_with_full_sync(tmp_path: Path
 
 
 def test_inv_rr_1_replay_rebuilds_claims_keys_and_epochs(tmp_path: Path, engine: str) -> None:
-    """A restart knows what the hub knew."""
     with running(tmp_path, database=engine) as rig:
         rig.answer(take("t1"))
         rig.answer(keyed(take("t2", paths=("docs",))))
@@ -134,8 +133,8 @@ def test_inv_rr_1_a_lease_that_ran_out_meanwhile_is_over_after_the_restart(tmp_p
         rig.answer(take("t2", "ben"))
 
 
-def test_inv_rr_3_evidence_touches_no_lease(tmp_path: Path, engine: str) -> None:
-    """Denials and overrides survive a restart as records, and change nothing else."""
+def test_inv_rr_3_recording_denials_and_overrides_changes_no_claim(tmp_path: Path, engine: str) -> None:
+    """The records survive a restart."""
     with running(tmp_path, database=engine) as rig:
         rig.answer(take("t1"))
         claims = rig.hub.state.claims
@@ -151,8 +150,8 @@ def test_inv_rr_3_evidence_touches_no_lease(tmp_path: Path, engine: str) -> None
         assert kinds == ["claim_granted", "guard_denial", "guard_override", "claim_denial"]
 
 
-def test_evidence_that_says_the_same_within_a_minute_is_one_event(tmp_path: Path) -> None:
-    """A loop cannot flood the journal; after the minute it is news again."""
+def test_identical_denials_within_a_minute_are_recorded_once(tmp_path: Path) -> None:
+    """This keeps a loop from flooding the journal. After a minute, the denial is recorded again."""
     clock = FakeClock()
     with running(tmp_path, clock) as rig:
         rig.answer(take("t1"))
@@ -166,8 +165,8 @@ def test_evidence_that_says_the_same_within_a_minute_is_one_event(tmp_path: Path
         assert rig.hub.state.seq == 5
 
 
-def test_each_override_of_a_commit_is_an_event_and_those_of_a_loop_of_edits_are_one(tmp_path: Path) -> None:
-    """Two commits for the same reason are two, however soon one follows the other."""
+def test_repeated_overrides_are_recorded_per_commit_but_once_for_edits(tmp_path: Path) -> None:
+    """Commits with the same reason are recorded separately, however quickly they follow each other."""
     override = RecordOverride(
         agent="ben", namespace="", worktree="wt:1", action="commit", paths=("src/a",), reason_text="outage"
     )
@@ -181,7 +180,7 @@ def test_each_override_of_a_commit_is_an_event_and_those_of_a_loop_of_edits_are_
 
 
 def test_inv_cr_1_a_retry_applies_once_even_after_a_restart(tmp_path: Path, engine: str) -> None:
-    """The first answer comes back, marked as replayed; state and epoch stand."""
+    """The retry gets the first answer, marked as replayed, and changes neither the state nor the epoch."""
     with running(tmp_path, database=engine) as rig:
         first = rig.answer(keyed(take("t1")))
         assert rig.answer(keyed(take("t1"))) == {**first, "replayed": True}
@@ -191,8 +190,8 @@ def test_inv_cr_1_a_retry_applies_once_even_after_a_restart(tmp_path: Path, engi
         assert not rig.hub.state.claims
 
 
-def test_inv_cr_1_a_key_counts_within_its_sender_and_verb(tmp_path: Path) -> None:
-    """The same key of another agent or for another verb is another key; another request under it is a conflict."""
+def test_inv_cr_1_an_idempotency_key_is_scoped_to_its_sender_and_verb(tmp_path: Path) -> None:
+    """Within that scope, a different request with the same key is a conflict."""
     with running(tmp_path) as rig:
         rig.answer(keyed(take("t1"), key="same"))
         assert rig.answer(keyed(take("t2", "ben", ("docs",)), key="same"))["owner"] == "ben"
@@ -201,7 +200,7 @@ def test_inv_cr_1_a_key_counts_within_its_sender_and_verb(tmp_path: Path) -> Non
 
 
 def test_inv_cr_1_refusals_are_decided_anew(tmp_path: Path) -> None:
-    """A key is not spent on a refusal."""
+    """A refusal is not stored under its idempotency key, so a retry can succeed."""
     with running(tmp_path) as rig:
         rig.answer(take("t1"))
         assert rig.reason(keyed(take("t2", "ben"))) == "SCOPE_CONFLICT"
@@ -209,8 +208,7 @@ def test_inv_cr_1_refusals_are_decided_anew(tmp_path: Path) -> None:
         assert "replayed" not in rig.answer(keyed(take("t2", "ben")))
 
 
-def test_keys_are_kept_a_day_and_not_for_ever(tmp_path: Path, engine: str) -> None:
-    """Memory is bounded by time."""
+def test_idempotency_keys_are_dropped_after_a_day(tmp_path: Path, engine: str) -> None:
     clock = FakeClock()
     with running(tmp_path, clock, database=engine) as rig:
         rig.answer(keyed(take("t1"), key="old"))
@@ -219,8 +217,8 @@ def test_keys_are_kept_a_day_and_not_for_ever(tmp_path: Path, engine: str) -> No
         assert len(rig.hub.state.answers) == 1
 
 
-def test_a_group_is_committed_together_and_a_refusal_takes_nobody_down(tmp_path: Path, engine: str) -> None:
-    """Commands that wait are decided one after another, each on the outcome of the last."""
+def test_queued_commands_are_committed_as_one_batch_despite_refusals(tmp_path: Path, engine: str) -> None:
+    """Each command is decided on the state that the previous one has left."""
     SlowStore.hold()
     with running(tmp_path, open_store=SlowStore, database=engine) as rig:
         got: list[Answered] = []
@@ -264,8 +262,8 @@ def written(tmp_path: Path) -> Path:
         "UPDATE events SET incarnation = 2 WHERE seq = 3",
     ],
 )
-def test_a_journal_that_was_altered_is_never_granted_from(written: Path, statement: str) -> None:
-    """The hash chain and the high-water mark see every row that changed or went."""
+def test_an_altered_journal_is_rejected(written: Path, statement: str) -> None:
+    """The hash chain and the high-water mark together detect each changed or deleted row."""
     damaged(written, statement)
     with pytest.raises(JournalBroken):
         replayed(written)
@@ -279,8 +277,10 @@ def replayed(directory: Path) -> State:
         journal.close()
 
 
-def test_an_older_copy_put_back_is_not_granted_from(written: Path, tmp_path_factory: pytest.TempPathFactory) -> None:
-    """It would issue epochs again that were issued before."""
+def test_a_journal_replaced_by_an_older_copy_is_rejected(
+    written: Path, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    """Otherwise the hub would issue the same epochs twice."""
     copy = tmp_path_factory.mktemp("copy") / "journal.db"
     shutil.copy(written / "journal.db", copy)
     with running(written) as rig:
@@ -291,8 +291,8 @@ def test_an_older_copy_put_back_is_not_granted_from(written: Path, tmp_path_fact
 
 
 @pytest.mark.parametrize("name", ["journal.db", "journal.mark"])
-def test_a_journal_without_its_other_half_is_not_started_afresh(written: Path, name: str) -> None:
-    """Neither a deleted journal nor a deleted mark means a silent fresh start."""
+def test_a_missing_journal_or_mark_file_is_an_error(written: Path, name: str) -> None:
+    """The hub must not silently start from an empty state."""
     os.unlink(written / name)
     with pytest.raises(JournalBroken):
         replayed(written)
@@ -308,7 +308,7 @@ def test_a_wal_that_vanished_is_noticed(tmp_path: Path) -> None:
 
 
 def test_a_torn_mark_falls_back_to_the_other_slot(written: Path) -> None:
-    """One slot is whole at any time, and a mark behind its journal is harmless."""
+    """One slot is always intact, and a mark that lags behind its journal is harmless."""
     before = replayed(written)
     raw = bytearray((written / "journal.mark").read_bytes())
     for at in (5, 512 + 5):
@@ -322,7 +322,7 @@ def test_a_torn_mark_falls_back_to_the_other_slot(written: Path) -> None:
 
 
 def test_an_unknown_kind_of_event_stops_the_replay(written: Path) -> None:
-    """A journal of a newer version is not half understood."""
+    """The hub must not run on a newer version's journal that it understands only in part."""
     journal = Journal(str(written))
     journal.replay()
     journal.close()
@@ -332,13 +332,12 @@ def test_an_unknown_kind_of_event_stops_the_replay(written: Path) -> None:
 
 
 def test_the_journal_and_its_mark_are_0600(written: Path) -> None:
-    """Nobody else reads or writes them."""
     for name in ("journal.db", "journal.mark"):
         assert (written / name).stat().st_mode & 0o777 == 0o600
 
 
 def test_sweeping_a_thousand_due_leases_leaves_none(tmp_path: Path, engine: str) -> None:
-    """In chunks, so that nobody waits for all of them."""
+    """The sweep works in chunks, so that no command has to wait for all of it."""
     clock = FakeClock()
     with running(tmp_path, clock, database=engine) as rig:
         for number in range(1000):

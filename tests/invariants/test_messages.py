@@ -1,4 +1,7 @@
-"""Messages: sent at least once, kept until acknowledged, ordered by the hub. Spec: INV-DG-1, INV-DG-3, INV-CK-1."""
+"""Messages are delivered at least once, kept until acknowledged, and ordered by the hub.
+
+A letter is a message to one agent, and chat is a message to all. Spec: INV-DG-1, INV-DG-3, INV-CK-1.
+"""
 
 from __future__ import annotations
 
@@ -52,7 +55,7 @@ def replayed(directory: Path) -> State:
 
 
 def test_inv_dg_1_every_copy_of_a_retried_message_is_kept_and_echoes_its_id(rig: Rig) -> None:
-    """The hub suppresses none: whoever receives tells them apart by sender and id."""
+    """The hub does not remove duplicates. The recipient recognises them by sender and id."""
     for _ in range(2):
         rig.answer(say("hello", to="ben", client_msg_id="m1"))
     found = [message.document() for message in rig.hub.state.mail.waiting("ben", rig.hub.now())]
@@ -61,7 +64,7 @@ def test_inv_dg_1_every_copy_of_a_retried_message_is_kept_and_echoes_its_id(rig:
 
 
 def test_chat_reaches_everyone_but_its_sender(rig: Rig) -> None:
-    """A letter reaches its recipient alone; both are read in the order in which the hub took them."""
+    """A letter reaches only its recipient. Both kinds are listed in the order in which the hub accepted them."""
     rig.answer(say("all"))
     rig.answer(say("you", to="ben"))
     rig.answer(say("again"))
@@ -71,8 +74,8 @@ def test_chat_reaches_everyone_but_its_sender(rig: Rig) -> None:
     assert rig.hub.state.mail.pending("ben", rig.hub.now()) == 3
 
 
-def test_inv_dg_3_a_letter_waits_for_one_who_is_not_there_over_restarts(tmp_path: Path) -> None:
-    """It is no delivery, and it is there until it is acknowledged, also after a snapshot."""
+def test_inv_dg_3_a_letter_to_an_absent_agent_survives_restarts(tmp_path: Path) -> None:
+    """The letter is not marked as delivered. It is kept until it is acknowledged, in snapshots too."""
     directory = tmp_path / "hub"
     with running(directory) as rig:
         assert rig.answer(say("when you are back", to="ben"))["delivered"] is False
@@ -90,7 +93,7 @@ def test_inv_dg_3_a_letter_waits_for_one_who_is_not_there_over_restarts(tmp_path
 
 
 def test_inv_dg_3_the_watermark_never_falls(tmp_path: Path) -> None:
-    """An older acknowledgement changes nothing; one from the future counts up to now only; restarts keep it."""
+    """An older acknowledgement changes nothing, and one beyond the latest event is capped. Restarts keep the mark."""
     directory = tmp_path / "hub"
     with running(directory) as rig:
         rig.answer(say("one", to="ben"))
@@ -107,8 +110,10 @@ def test_inv_dg_3_the_watermark_never_falls(tmp_path: Path) -> None:
         assert [one.sent.body for one in state.mail.waiting("ben", 1_000_000.0)] == ["three"]
 
 
-def test_inv_dg_3_a_full_mailbox_refuses_rather_than_forgets(rig: Rig, monkeypatch: pytest.MonkeyPatch) -> None:
-    """What was promised to be kept is; others are written to as before, and reading makes room."""
+def test_inv_dg_3_a_full_mailbox_refuses_new_letters_and_keeps_the_old(
+    rig: Rig, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Other agents can still get letters, up to a total limit. Acknowledging letters makes room."""
     monkeypatch.setattr(constants, "MAX_MAILBOX_LETTERS", 2)
     monkeypatch.setattr(constants, "MAX_LETTERS", 3)
     rig.answer(say("1", to="ben"))
@@ -126,8 +131,8 @@ def test_inv_dg_3_a_full_mailbox_refuses_rather_than_forgets(rig: Rig, monkeypat
     assert inbox(rig, "dee") == ["7"] and rig.hub.state.mail.box("ben") == ()
 
 
-def test_letters_that_are_over_fill_no_mailbox(rig: Rig, monkeypatch: pytest.MonkeyPatch) -> None:
-    """After their month they make room, whether or not anybody has read them."""
+def test_expired_letters_do_not_fill_a_mailbox(rig: Rig, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Letters expire after a month, even if they are unread."""
     monkeypatch.setattr(constants, "MAX_MAILBOX_LETTERS", 2)
     rig.answer(say("1", to="ben"))
     rig.answer(say("2", to="ben"))
@@ -136,8 +141,8 @@ def test_letters_that_are_over_fill_no_mailbox(rig: Rig, monkeypatch: pytest.Mon
     assert inbox(rig, "ben") == ["3"]
 
 
-def test_inv_ck_1_the_hub_stamps_and_orders(rig: Rig) -> None:
-    """A sender's clock is kept as its word and orders nothing."""
+def test_inv_ck_1_messages_are_timestamped_and_ordered_by_the_hub(rig: Rig) -> None:
+    """The sender's timestamp is stored, but does not affect the order."""
     for stamp in (9e12, -5.0, None):
         rig.clock.at += 1
         assert rig.answer(say(f"at {stamp}", to="ben", client_timestamp=stamp))["timestamp"] == rig.clock.at
@@ -147,7 +152,7 @@ def test_inv_ck_1_the_hub_stamps_and_orders(rig: Rig) -> None:
 
 
 def test_inv_rr_2_chat_letters_and_watermarks_are_bounded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The oldest goes first, and neither a replay nor a snapshot brings it back."""
+    """The oldest entry is dropped first, and neither a replay nor a snapshot brings it back."""
     monkeypatch.setattr(constants, "MAX_RETAINED_CHAT", 5)
     monkeypatch.setattr(constants, "MAX_REMEMBERED_READERS", 5)
     directory = tmp_path / "hub"
@@ -167,7 +172,7 @@ def test_inv_rr_2_chat_letters_and_watermarks_are_bounded(tmp_path: Path, monkey
 
 
 def test_inv_rr_2_chat_is_kept_for_a_day(rig: Rig) -> None:
-    """Whether or not anything is said after it."""
+    """It expires even if no later message arrives."""
     rig.answer(say("morning"))
     rig.clock.at += CHAT_RETENTION_SECONDS - 1
     assert inbox(rig, "ben") == ["morning"]
@@ -177,8 +182,7 @@ def test_inv_rr_2_chat_is_kept_for_a_day(rig: Rig) -> None:
     assert len(rig.hub.state.mail.chat) == 1
 
 
-def test_messages_touch_no_lease(rig: Rig) -> None:
-    """Neither sent nor acknowledged."""
+def test_sending_and_acknowledging_messages_changes_no_claim(rig: Rig) -> None:
     before = rig.hub.state
     rig.answer(say("hello", to="ben"))
     ack(rig, "ben", 1)
@@ -186,8 +190,7 @@ def test_messages_touch_no_lease(rig: Rig) -> None:
     assert (after.claims, after.epoch, after.trees) == (before.claims, before.epoch, before.trees)
 
 
-def test_inv_dg_2_what_changes_a_claim_applies_once_while_talk_repeats(rig: Rig) -> None:
-    """Under one key a claim is answered again; the message beside it is there twice."""
+def test_inv_dg_2_a_retried_claim_applies_once_but_a_retried_message_arrives_twice(rig: Rig) -> None:
     answers = []
     for _ in range(2):
         answers.append(rig.answer(keyed(take("t1"), key="k")))
@@ -197,7 +200,7 @@ def test_inv_dg_2_what_changes_a_claim_applies_once_while_talk_repeats(rig: Rig)
 
 
 def test_a_snapshot_from_before_there_were_messages_is_read(rig: Rig) -> None:
-    """An upgrade starts with empty boxes and all claims."""
+    """After such an upgrade, the mailboxes are empty and all claims are kept."""
     rig.answer(take("t1"))
     image = msgspec.json.decode(capture(rig.hub.state, b"").body)
     for name in ("mail", "notes", "offers"):
@@ -206,8 +209,8 @@ def test_a_snapshot_from_before_there_were_messages_is_read(rig: Rig) -> None:
     assert old.claims == rig.hub.state.claims and old.mail == State().mail and old.board == State().board
 
 
-def test_what_a_clock_gone_wild_stamped_counts_for_nothing(tmp_path: Path) -> None:
-    """Back on a clock that is right, its chat and offers are over and its conflicts are told again; letters stay."""
+def test_chat_and_offers_dated_in_the_far_future_expire_when_the_clock_is_corrected(tmp_path: Path) -> None:
+    """Conflicts that were reported under the wrong clock are reported again. Letters are kept."""
     wild = FakeClock(9e9)
     with running(tmp_path / "hub", wild) as rig:
         rig.answer(say("from the future"))

@@ -1,4 +1,7 @@
-"""Names that belong to sessions: one holder, by its secret, for as long as it is there and an hour longer."""
+"""An agent's name can be bound to one session, which proves itself with a secret.
+
+The name stays bound while the session is connected, and for an hour afterwards.
+"""
 
 from __future__ import annotations
 
@@ -77,8 +80,8 @@ VERBS: list[Any] = [
 
 
 @pytest.mark.parametrize("verb", VERBS, ids=lambda verb: type(verb).__name__)
-def test_under_a_bound_name_only_its_session_acts(tmp_path: Path, verb: Any) -> None:
-    """Every verb without the secret, or with another one, is NAME_OWNED and does nothing; with it, it is done."""
+def test_only_its_session_can_act_under_a_bound_name(tmp_path: Path, verb: Any) -> None:
+    """Without the right secret, each command is refused with NAME_OWNED and changes nothing."""
     with running(tmp_path) as rig:
         rig.answer(take())
         rig.answer(OfferResource(agent="ana", namespace="", name="gpu", note="", ttl_s=60.0))
@@ -90,14 +93,14 @@ def test_under_a_bound_name_only_its_session_acts(tmp_path: Path, verb: Any) -> 
         rig.answer(msgspec.structs.replace(verb, session=MINE))
 
 
-def test_an_unbound_name_is_anybodys(tmp_path: Path) -> None:
-    """Before a session has it, and under another one's secret as well."""
+def test_anybody_can_act_under_an_unbound_name(tmp_path: Path) -> None:
+    """It does not matter whether the command carries a secret."""
     with running(tmp_path) as rig:
         rig.answer(take())
         rig.answer(Heartbeat(agent="ana", session=OTHER))
 
 
-def test_an_answered_key_is_not_given_to_an_impostor(tmp_path: Path) -> None:
+def test_a_stored_answer_is_not_replayed_to_an_impostor(tmp_path: Path) -> None:
     """A retry under the idempotency key of the session needs its secret as well."""
     with running(tmp_path) as rig:
         rig.answer(bind())
@@ -108,7 +111,7 @@ def test_an_answered_key_is_not_given_to_an_impostor(tmp_path: Path) -> None:
 
 
 def test_the_guard_refuses_an_impostor_and_puts_it_on_record(tmp_path: Path) -> None:
-    """Whatever it changes, also what ana holds herself; the session itself is judged as ever."""
+    """An impostor is refused for any path, claimed or not. The real session is judged as usual."""
     with running(tmp_path) as rig:
         rig.answer(take())
         rig.answer(bind())
@@ -124,8 +127,8 @@ def test_the_guard_refuses_an_impostor_and_puts_it_on_record(tmp_path: Path) -> 
         assert kinds(rig, RecordEvent(verdict.evidence())) == ["GuardDenied"]
 
 
-def test_a_name_waits_for_its_session(tmp_path: Path) -> None:
-    """For DEFAULT_LEASE_OFFLINE_TTL after it was last seen, to the instant; only the secret brings it back."""
+def test_a_name_stays_reserved_after_its_session_disconnects(tmp_path: Path) -> None:
+    """For exactly DEFAULT_LEASE_OFFLINE_TTL, only the session's secret can bind the name again."""
     clock = FakeClock()
     with running(tmp_path, clock) as rig:
         assert kinds(rig, bind()) == ["NameBound"]
@@ -143,8 +146,8 @@ def test_a_name_waits_for_its_session(tmp_path: Path) -> None:
         assert rig.reason(bind()) == "NAME_OWNED"
 
 
-def test_a_second_connection_of_a_session_is_no_event(tmp_path: Path) -> None:
-    """And another session's end is not this one's."""
+def test_a_second_connection_of_a_session_causes_no_event(tmp_path: Path) -> None:
+    """The end of another session does not affect this one either."""
     with running(tmp_path) as rig:
         rig.answer(bind())
         assert kinds(rig, bind()) == []
@@ -153,15 +156,14 @@ def test_a_second_connection_of_a_session_is_no_event(tmp_path: Path) -> None:
         assert rig.reason(bind(secret=OTHER)) == "NAME_OWNED"
 
 
-def test_another_user_with_the_secret_is_another(tmp_path: Path) -> None:
-    """A secret that leaked does not carry a name to another user."""
+def test_another_user_cannot_bind_a_name_even_with_its_secret(tmp_path: Path) -> None:
     with running(tmp_path) as rig:
         rig.answer(bind())
         assert rig.reason(bind(principal="uid:2")) == "NAME_OWNED"
 
 
-def test_a_name_that_is_given_up_is_free_at_once(tmp_path: Path) -> None:
-    """By its session; what is pinned to it stays."""
+def test_a_released_name_is_free_at_once(tmp_path: Path) -> None:
+    """A key that is pinned to the name stays pinned."""
     with running(tmp_path) as rig:
         rig.answer(bind(key="K"))
         assert kinds(rig, ReleaseName(agent="ana", session=MINE)) == ["NameReleased"]
@@ -171,8 +173,8 @@ def test_a_name_that_is_given_up_is_free_at_once(tmp_path: Path) -> None:
         assert kinds(rig, bind(secret=OTHER, key="K")) == ["NameBound"]
 
 
-def test_a_restart_counts_from_the_restart(tmp_path: Path) -> None:
-    """Nobody is connected to a hub that has just begun; nobody loses the name by that, or keeps it for ever."""
+def test_a_names_reservation_counts_from_the_hubs_restart(tmp_path: Path) -> None:
+    """A restart disconnects all sessions. They must neither lose their names at once nor keep them forever."""
     clock = FakeClock()
     with running(tmp_path, clock) as rig:
         rig.answer(bind())
@@ -185,7 +187,7 @@ def test_a_restart_counts_from_the_restart(tmp_path: Path) -> None:
 
 
 def test_a_key_is_pinned_on_first_use(tmp_path: Path) -> None:
-    """From then on the name is bound with it or not at all, also long after the session."""
+    """From then on, binding the name requires that key, even long after the session has ended."""
     clock = FakeClock()
     with running(tmp_path, clock) as rig:
         rig.answer(bind())
@@ -198,8 +200,8 @@ def test_a_key_is_pinned_on_first_use(tmp_path: Path) -> None:
         assert kinds(rig, bind(secret=OTHER, key="K1")) == ["NameBound"]
 
 
-def test_its_own_user_takes_a_name_back(tmp_path: Path) -> None:
-    """From a session that is connected or expected back and from a lost key, on record; another user cannot."""
+def test_only_the_names_own_user_can_reclaim_it(tmp_path: Path) -> None:
+    """Reclaiming is recorded. It works for a connected session, a disconnected one, and a lost key."""
     with running(tmp_path) as rig:
         assert rig.reason(reclaim()) == "NOT_HELD"
         rig.answer(bind(key="K1"))
@@ -215,7 +217,7 @@ def test_its_own_user_takes_a_name_back(tmp_path: Path) -> None:
 
 
 def test_reclaiming_leaves_claims_alone(tmp_path: Path) -> None:
-    """They are the name's."""
+    """Claims belong to the name, not to the session."""
     with running(tmp_path) as rig:
         rig.answer(bind())
         rig.answer(take(session=MINE))
@@ -224,7 +226,7 @@ def test_reclaiming_leaves_claims_alone(tmp_path: Path) -> None:
 
 
 def test_inv_rr_2_names_and_keys_have_their_bounds(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """At a bound what somebody may rely on is not forgotten; what lapsed makes room; a replay knows the same."""
+    """At a limit, new entries are refused and only expired ones make room. A replay gives the same state."""
     monkeypatch.setattr(name_ownership, "MAX_BOUND_NAMES", 3)
     monkeypatch.setattr(name_state, "MAX_BOUND_NAMES", 3)
     monkeypatch.setattr(name_ownership, "MAX_PINNED_KEYS", 2)
@@ -255,8 +257,7 @@ def test_inv_rr_2_names_and_keys_have_their_bounds(tmp_path: Path, monkeypatch: 
         assert after.keys.entries == before.keys.entries
 
 
-def test_inv_rr_1_a_snapshot_knows_the_names(tmp_path: Path) -> None:
-    """Who is connected, who is expected back until when, and the keys."""
+def test_inv_rr_1_a_snapshot_keeps_bound_names_reservations_and_keys(tmp_path: Path) -> None:
     with running(tmp_path) as rig:
         rig.answer(bind(key="K"))
         rig.answer(bind("ben"))
@@ -268,8 +269,8 @@ def test_inv_rr_1_a_snapshot_knows_the_names(tmp_path: Path) -> None:
         assert list(told.keys.items()) == list(known.keys.items())
 
 
-def test_only_links_that_had_the_name_end_with_it(tmp_path: Path) -> None:
-    """Not the one that has just got it, in the same commit, and is about to hear so."""
+def test_releasing_a_name_closes_only_connections_that_were_bound_to_it(tmp_path: Path) -> None:
+    """A connection that has got the name in the same commit, and has not been answered yet, stays open."""
     with running(tmp_path) as rig:
         roster = Roster(rig.hub)
         before, after = Link("ana", MINE), Link("ana", OTHER)
@@ -280,8 +281,8 @@ def test_only_links_that_had_the_name_end_with_it(tmp_path: Path) -> None:
         assert before.ending == (1000, "released") and after.ending is None
 
 
-def test_inv_rr_2_a_replay_keeps_to_the_bound_of_today(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Were it lower than when the journal was written, those who went first are forgotten."""
+def test_inv_rr_2_a_replay_applies_the_current_limit_of_names(monkeypatch: pytest.MonkeyPatch) -> None:
+    """If the limit is lower than when the journal was written, the names that disconnected first are dropped."""
     monkeypatch.setattr(name_ownership, "MAX_BOUND_NAMES", 2)
     monkeypatch.setattr(name_state, "MAX_BOUND_NAMES", 2)
     events = [

@@ -1,4 +1,4 @@
-"""What the hub tells agents of their claims, and that a loop cannot make it say more."""
+"""The notices that the hub sends to agents about their claims, and the limits that keep a loop from flooding them."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def rig(tmp_path: Path) -> Iterator[Rig]:
 
 
 def told(rig: Rig, agent: str) -> list[str]:
-    """What the hub said to ``agent`` and nobody has acknowledged."""
+    """Return the texts of the hub's unacknowledged notices to ``agent``."""
     return [one.sent.body for one in rig.hub.state.mail.box(agent) if one.sent.sender == HUB_AGENT]
 
 
@@ -44,20 +44,20 @@ ANA = Holder("", "t1", "ana")
 
 
 def denied(change: dict[str, Any], action: str, *holders: Holder, total: int = 1, moved: bool = False) -> RecordEvent:
-    """A refusal, as the guard has it recorded."""
+    """Return the command with which the guard records a refusal."""
     return RecordEvent(GuardDenied(at=0.0, **change, action=action, paths_total=total, holders=holders, moved=moved))
 
 
 def edited(change: dict[str, Any], *holders: Holder, total: int = 1) -> RecordEvent:
-    """A change that nothing stopped."""
+    """Return the command that records an edit of claimed files that was not prevented."""
     return RecordEvent(ForeignEditSeen(at=0.0, **change, paths_total=total, holders=holders))
 
 
 DENIAL = denied(CHANGE, "commit", ANA)
 
 
-def test_a_holder_hears_of_a_claim_that_was_refused_for_its_sake(rig: Rig) -> None:
-    """Who wanted which paths, and what to type; whoever was refused has heard it already."""
+def test_a_holder_is_notified_when_its_claim_blocks_another_claim(rig: Rig) -> None:
+    """The notice says who wanted which paths, and what to run. The refused agent gets no notice."""
     rig.answer(take("t1", "ana", ("src",)))
     rig.answer(take("my docs", "cyd", ("docs",)))
     rig.reason(take("t2", "ben", ("src/a", "docs/x")))
@@ -71,16 +71,15 @@ def test_a_holder_hears_of_a_claim_that_was_refused_for_its_sake(rig: Rig) -> No
 
 
 @pytest.mark.parametrize("action", ["edit", "commit", "merge", "push", "ref"])
-def test_a_holder_hears_of_a_change_that_was_refused(rig: Rig, action: str) -> None:
-    """Of each kind, with the paths."""
+def test_a_holder_is_notified_of_a_refused_change_and_its_paths(rig: Rig, action: str) -> None:
     rig.answer(take("t1", "ana", ("src",)))
     rig.answer(denied(CHANGE, action, ANA, Holder("", "gone", ""), total=30))
     (text,) = told(rig, "ana")
     assert text.startswith("ben ") and "refused" in text and "src/a and 29 more, which you hold for task t1" in text
 
 
-def test_each_message_says_in_which_checkout(rig: Rig) -> None:
-    """Whoever works in several would look in the wrong one."""
+def test_each_notice_names_the_checkout(rig: Rig) -> None:
+    """An agent that works in several checkouts might otherwise look in the wrong one."""
     place: dict[str, Any] = {"repository": "", "namespace": "", "branch": "", "agent": "", "layers": ()}
     rig.answer(RegisterWorktree(worktree="wt:1", root="/work/a b", **place))
     rig.answer(take("t1", "ana", ("src",)))
@@ -92,8 +91,8 @@ def test_each_message_says_in_which_checkout(rig: Rig) -> None:
     assert all(len(text) < 500 for text in texts)
 
 
-def test_a_holder_hears_of_what_moved_under_its_feet(rig: Rig) -> None:
-    """That is another thing than a refusal, and both are said."""
+def test_a_holder_is_notified_when_a_merge_changes_its_files(rig: Rig) -> None:
+    """This notice does not suppress the notice of a refusal."""
     rig.answer(take("t1", "ana", ("src",)))
     rig.answer(denied(CHANGE, "ref", ANA, moved=True))
     rig.answer(DENIAL)
@@ -101,8 +100,8 @@ def test_a_holder_hears_of_what_moved_under_its_feet(rig: Rig) -> None:
     assert len(told(rig, "ana")) == 2
 
 
-def test_an_override_is_told_to_those_it_went_over(rig: Rig) -> None:
-    """Each time, with the reason, whose control characters are shown and not sent."""
+def test_a_holder_is_notified_of_each_override(rig: Rig) -> None:
+    """The notice quotes the reason, with control characters escaped."""
     rig.answer(take("t1", "ana", ("src",)))
     for reason in ("urgent\x1b[2J", "again"):
         rig.answer(RecordOverride(**CHANGE, action="commit", reason_text=reason))
@@ -114,8 +113,8 @@ def test_an_override_is_told_to_those_it_went_over(rig: Rig) -> None:
     assert '"again"' in second
 
 
-def test_an_override_names_what_is_held_and_of_what(rig: Rig) -> None:
-    """What nobody holds is counted, not named, and is nobody's; where none of it is held all of it is named."""
+def test_an_override_lists_only_the_claimed_paths(rig: Rig) -> None:
+    """Unclaimed paths are only counted. If none of the paths is claimed, the record lists them all."""
     rig.answer(take("t1", "ana", ("src/a",)))
     free = tuple(f"free/{number}" for number in range(20))
     command = RecordOverride(**CHANGE, action="commit", reason_text="urgent")
@@ -128,8 +127,8 @@ def test_an_override_names_what_is_held_and_of_what(rig: Rig) -> None:
     assert (len(none["paths"]), none["paths_total"], none["holders"]) == (20, 20, [])
 
 
-def test_what_was_taken_away_does_not_run_out_as_well(rig: Rig) -> None:
-    """It keeps others out for a while yet, which is no lease of its holder's."""
+def test_a_revoked_claim_causes_no_additional_expiry_notice(rig: Rig) -> None:
+    """A revoked claim blocks others for a while, but its former holder no longer has a lease that could expire."""
     rig.answer(take("t1", "b/ben", ("src",), principal="b/uid:1"))
     rig.answer(ReleaseClaim(agent=HUB_AGENT, namespace="", task_id="t1", force=True, reason_text="b left the team"))
     rig.clock.at += REVOCATION_SECONDS
@@ -139,8 +138,8 @@ def test_what_was_taken_away_does_not_run_out_as_well(rig: Rig) -> None:
     assert not rig.hub.state.claims
 
 
-def test_a_holder_is_told_of_its_own_paths_only(rig: Rig) -> None:
-    """One message to an owner of several claims."""
+def test_a_notice_lists_only_the_holders_own_paths(rig: Rig) -> None:
+    """A holder of several claims gets one notice for all of them."""
     rig.answer(take("t1", "ana", ("src/a", "lib")))
     rig.answer(take("t2", "ana", ("src/new",)))
     rig.answer(take("t3", "cyd", ("docs",)))
@@ -155,8 +154,8 @@ def test_a_holder_is_told_of_its_own_paths_only(rig: Rig) -> None:
     assert any("docs/x, which cyd holds for task t3" in text for text in told(rig, "ben"))
 
 
-def test_an_edit_that_was_seen_is_told_to_both(rig: Rig) -> None:
-    """Nobody knows who: then to the holder alone."""
+def test_a_foreign_edit_is_reported_to_both_holder_and_writer(rig: Rig) -> None:
+    """If the writer is unknown, only the holder is notified."""
     rig.answer(take("t1", "ana", ("src",)))
     rig.answer(edited(CHANGE, ANA))
     rig.answer(edited({**CHANGE, "agent": ""}, ANA))
@@ -166,8 +165,8 @@ def test_an_edit_that_was_seen_is_told_to_both(rig: Rig) -> None:
     assert "synapse-git recover" in unknown and set(rig.hub.state.mail.boxes) == {"ana", "ben"}
 
 
-def test_a_takeover_is_told_to_whom_it_was_taken_from(rig: Rig) -> None:
-    """With where it was, why, and how to go on; giving back one's own is no news."""
+def test_a_holder_is_notified_of_a_forced_release(rig: Rig) -> None:
+    """The notice gives the checkout, the reason and the next step. Releasing one's own claim causes no notice."""
     place = RegisterWorktree(
         worktree="wt:1", root="/srv/shop", repository="", namespace="", branch="", agent="", layers=()
     )
@@ -183,8 +182,8 @@ def test_a_takeover_is_told_to_whom_it_was_taken_from(rig: Rig) -> None:
     assert told(rig, "cyd") == []
 
 
-def test_a_handover_is_told_to_its_recipient(rig: Rig) -> None:
-    """Under a key too, with what was left for it."""
+def test_the_recipient_of_a_handoff_is_notified(rig: Rig) -> None:
+    """The notice mentions the checkpoint. A retry with the same idempotency key sends no second notice."""
     rig.answer(take("t1", "ana", ()))
     rig.answer(SaveCheckpoint(agent="ana", namespace="", task_id="t1", data=1))
     rig.answer(keyed(HandOff(agent="ana", namespace="", task_id="t1", to="ben")))
@@ -197,8 +196,11 @@ def test_a_handover_is_told_to_its_recipient(rig: Rig) -> None:
 
 
 @pytest.mark.usefixtures("before_the_sweep")
-def test_an_expiry_is_told_to_its_owner(rig: Rig) -> None:
-    """All that ended at once in one message; who has taken it over; nothing to an owner who claims it again."""
+def test_a_holder_is_notified_of_expired_leases(rig: Rig) -> None:
+    """Leases that expire together share one notice. If a task has a new holder, the notice names that agent.
+
+    An agent that claims its own expired task again gets no notice.
+    """
     for number in range(12):
         rig.answer(take(f"t{number:02}", "ana", (f"d{number:02}",), ttl_s=30.0))
     rig.answer(take("b1", "ben", ("b1",), ttl_s=30.0))
@@ -223,16 +225,16 @@ def test_an_expiry_is_told_to_its_owner(rig: Rig) -> None:
     assert told(rig, "dee") == []
 
 
-def test_nobody_is_told_of_itself(rig: Rig) -> None:
-    """Not even where the claim in the way has come to whoever was refused."""
+def test_an_agent_is_not_notified_of_its_own_refusal(rig: Rig) -> None:
+    """Here the blocking claim has meanwhile been handed to the refused agent."""
     rig.answer(take("t1", "ana", ("src",)))
     rig.answer(HandOff(agent="ana", namespace="", task_id="t1", to="ben"))
     rig.answer(DENIAL)
     assert len(told(rig, "ben")) == 1  # of the handover
 
 
-def test_a_loop_that_is_refused_is_mentioned_once(rig: Rig) -> None:
-    """Under ever new tasks and paths, acknowledged or not; after a while it is said again."""
+def test_repeated_refusals_of_one_agent_cause_one_notice(rig: Rig) -> None:
+    """This holds even if each attempt names a new task and path. After a while, the notice is sent again."""
     rig.answer(take("t1", "ana", ("src",)))
     for number in range(200):
         rig.reason(take(f"try-{number}", "ben", (f"src/{number}",)))
@@ -249,7 +251,7 @@ def test_a_loop_that_is_refused_is_mentioned_once(rig: Rig) -> None:
 
 
 def test_inv_rr_2_notices_are_bounded_and_crowd_out_no_letter(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The oldest notices go; letters stay; a replay and a snapshot keep no more."""
+    """The oldest notices are dropped, and letters are kept. A replay and a snapshot have the same limits."""
     monkeypatch.setattr(constants, "MAX_NOTICES", 100)
     monkeypatch.setattr(constants, "MAX_REMEMBERED_NOTICES", 7)
     clock = FakeClock()
@@ -271,8 +273,7 @@ def test_inv_rr_2_notices_are_bounded_and_crowd_out_no_letter(tmp_path: Path, mo
         assert ana[-1].sent.about.startswith("conflict b73 ")
 
 
-def test_notices_fill_no_mailbox(rig: Rig, monkeypatch: pytest.MonkeyPatch) -> None:
-    """However much the hub has to say, there is room for what agents say."""
+def test_notices_do_not_count_towards_the_limit_of_letters(rig: Rig, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(constants, "MAX_MAILBOX_LETTERS", 2)
     rig.answer(take("t1", "ana", ("src",)))
     for agent in ("ben", "cyd", "dee"):
@@ -281,8 +282,7 @@ def test_notices_fill_no_mailbox(rig: Rig, monkeypatch: pytest.MonkeyPatch) -> N
     assert len(rig.hub.state.mail.box("ana")) == 4
 
 
-def test_inv_rr_3_notices_touch_no_lease(rig: Rig) -> None:
-    """With them and without them the same claims are there."""
+def test_inv_rr_3_notices_change_no_claim(rig: Rig) -> None:
     rig.answer(take("t1", "ana", ("src",)))
     before = rig.hub.state
     rig.reason(take("t2", "ben", ("src",)))

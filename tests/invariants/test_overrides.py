@@ -1,4 +1,4 @@
-"""What the hub keeps of a refused change that goes in all the same, and of one whose author is gone."""
+"""How the hub records an override of a refusal, whether a hook sends it or leaves it in a spool file."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def rig(tmp_path: Path) -> Iterator[Rig]:
 
 
 def post(rig: Rig, target: str, body: dict[str, Any], **headers: str) -> httpx.Response:
-    """As a hook of this user asks."""
+    """Send a request as a hook of the current user would."""
     app = make_app(Services(rig.hub))
 
     async def as_user(scope: Any, receive: Any, send: Any) -> None:
@@ -48,28 +48,32 @@ def post(rig: Rig, target: str, body: dict[str, Any], **headers: str) -> httpx.R
 
 
 def tell(rig: Rig, key: str = "k-1") -> None:
+    """Send the override directly to the hub."""
     assert post(rig, "/v2/overrides", OVERRIDE, idempotency_key=key).status_code == 200
 
 
 def leave(directory: Path, name: str = "k-1") -> None:
-    """A hook writes it down for later."""
+    """Write the override into a spool file, as a hook does for the hub to read later."""
     directory.mkdir(exist_ok=True)
     (directory / f"{name}.json").write_text(json.dumps(LATER))
 
 
 def letters(rig: Rig) -> list[str]:
-    """What was said to ana."""
+    """Return the texts in ana's mailbox."""
     return [one.sent.body for one in rig.hub.state.mail.box("ana")]
 
 
 def take_in(rig: Rig, directory: Path) -> None:
+    """Let the hub read the spool files, and check that it has removed them."""
     ingest(str(directory), rig.hub.transact)
     assert list(directory.iterdir()) == []
 
 
 @pytest.mark.parametrize("first", ["told", "left"])
-def test_inv_cr_1_an_override_is_on_record_once_by_whichever_way_it_comes(rig: Rig, tmp_path: Path, first: str) -> None:
-    """A hub that hung while it was told finds it in a file as well, and the holder hears of it once."""
+def test_inv_cr_1_an_override_that_is_both_sent_and_spooled_is_recorded_once(
+    rig: Rig, tmp_path: Path, first: str
+) -> None:
+    """This happens if the hub hangs while the hook sends it. The holder is notified once."""
     steps: list[Callable[[], None]] = [lambda: tell(rig), lambda: take_in(rig, tmp_path / "spool")]
     leave(tmp_path / "spool")
     for step in steps if first == "told" else reversed(steps):
@@ -82,7 +86,7 @@ def test_inv_cr_1_an_override_is_on_record_once_by_whichever_way_it_comes(rig: R
 
 
 def test_inv_cr_1_a_hub_killed_before_it_removed_the_file_records_it_once(tmp_path: Path) -> None:
-    """What it finds again after the restart it knows already."""
+    """After the restart, the hub recognises the spool file as one that it has already recorded."""
     for _ in range(2):
         with running(tmp_path, FakeClock()) as rig:
             if not rig.hub.state.claims:
@@ -93,8 +97,8 @@ def test_inv_cr_1_a_hub_killed_before_it_removed_the_file_records_it_once(tmp_pa
             assert len(letters(rig)) == 1
 
 
-def test_a_refusal_that_is_overridden_is_none(rig: Rig) -> None:
-    """Nobody is told of a refused change that went in; without an override it is evidence."""
+def test_an_overridden_refusal_is_not_reported_as_a_refusal(rig: Rig) -> None:
+    """The holder is notified only of the override. Without an override, the refusal is reported."""
     verdict = post(rig, "/v2/guard", CHANGE, synapse_overriding="1")
     assert verdict.json()["reason"] == "SCOPE_CONFLICT"
     tell(rig)

@@ -1,4 +1,4 @@
-"""Snapshots, compaction, export and import: the journal stays bounded and nothing that counts goes missing."""
+"""Snapshots, compaction, export and import keep the journal small without losing state."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def frequent(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def busy(rig: Rig, rounds: int) -> None:
-    """Claims, refusals and releases; waits for snapshots that are under way."""
+    """Run ``rounds`` of a claim, a refusal and a release, and wait for the resulting snapshots."""
     for number in range(rounds):
         rig.answer(keyed(take("t1", "ana", ("src",)), key=f"k{number}"))
         rig.reason(take("t2", "ben", (f"src/{number}",)))
@@ -39,6 +39,7 @@ def busy(rig: Rig, rounds: int) -> None:
 
 
 def settle(rig: Rig) -> None:
+    """Wait briefly until no snapshot or compaction is pending."""
     pause = threading.Event()
     for _ in range(400):
         rig.answer(ExpireDue(tasks=()))
@@ -60,8 +61,7 @@ def replayed(directory: Path) -> State:
         opened.close()
 
 
-def test_a_snapshot_tells_the_same_state(tmp_path: Path) -> None:
-    """Captured and restored it is equal, and goes on equally."""
+def test_a_snapshot_restores_the_same_state(tmp_path: Path) -> None:
     clock = FakeClock()
     with running(tmp_path, clock) as rig:
         busy(rig, 5)
@@ -76,7 +76,7 @@ def test_a_snapshot_tells_the_same_state(tmp_path: Path) -> None:
 
 @pytest.mark.usefixtures("frequent")
 def test_compaction_keeps_claims_keys_and_audit_history(tmp_path: Path) -> None:
-    """Rows go, what they told stays: live claims, epochs, answered keys, and every denial and release."""
+    """Compaction removes rows, but keeps live claims, epochs, stored answers, and every denial and release."""
     with running(tmp_path) as rig:
         rig.answer(take("kept", "cyd", ("x",)))
         busy(rig, 60)
@@ -97,7 +97,7 @@ def test_compaction_keeps_claims_keys_and_audit_history(tmp_path: Path) -> None:
 
 @pytest.mark.usefixtures("frequent")
 def test_a_damaged_snapshot_falls_back_on_the_one_before(tmp_path: Path) -> None:
-    """Its digest tells; with neither whole and rows compacted nothing is granted."""
+    """The digest reveals the damage. If both snapshots of a compacted journal are damaged, the replay fails."""
     with running(tmp_path) as rig:
         busy(rig, 60)
         before = rig.hub.state
@@ -116,7 +116,7 @@ def alter(directory: Path, statement: str) -> None:
 
 
 def test_verify_says_what_is_wrong(tmp_path: Path) -> None:
-    """And, of a sound journal, how far it reaches."""
+    """For an intact journal, it reports the number of events and the epoch."""
     with running(tmp_path) as rig:
         for number in range(5):
             rig.answer(take(f"t{number}", paths=(f"d{number}",)))
@@ -133,7 +133,7 @@ def test_verify_says_what_is_wrong(tmp_path: Path) -> None:
 @pytest.mark.usefixtures("frequent")
 @pytest.mark.parametrize("rounds", [3, 60])
 def test_export_and_import_carry_a_journal_over(tmp_path: Path, rounds: int) -> None:
-    """Compacted or not: the same claims, a new incarnation, epochs above every one issued."""
+    """With or without compaction, the import has the same claims, a new incarnation, and higher epochs."""
     home, other = tmp_path / "home", tmp_path / "other"
     home.mkdir()
     other.mkdir()
@@ -152,8 +152,8 @@ def test_export_and_import_carry_a_journal_over(tmp_path: Path, rounds: int) -> 
     assert export_and_repair.verify(str(other))["ok"]
 
 
-def test_an_older_backup_goes_on_above_every_epoch_and_seq_ever_issued(tmp_path: Path) -> None:
-    """What was there before is kept and named."""
+def test_importing_an_older_backup_reuses_no_epoch_or_seq(tmp_path: Path) -> None:
+    """The replaced journal is kept, and the result says where."""
     with running(tmp_path) as rig:
         rig.answer(take("t1"))
     export_and_repair.export(str(tmp_path), str(tmp_path / "backup"))
@@ -169,7 +169,7 @@ def test_an_older_backup_goes_on_above_every_epoch_and_seq_ever_issued(tmp_path:
 
 @pytest.mark.parametrize("lost", ["tail", "mark", "middle"])
 def test_a_broken_journal_starts_again_from_what_is_intact(tmp_path: Path, lost: str) -> None:
-    """By the user's command only, with a copy kept, and never with an epoch that was issued before."""
+    """The repair needs an explicit import. It keeps a copy, and never reuses an epoch."""
     with running(tmp_path) as rig:
         last = [rig.answer(take(f"t{n}", paths=(f"d{n}",))) for n in range(6)][-1]
     if lost == "mark":
@@ -187,7 +187,7 @@ def test_a_broken_journal_starts_again_from_what_is_intact(tmp_path: Path, lost:
 
 
 def test_an_export_that_was_altered_is_not_imported(tmp_path: Path) -> None:
-    """Nor one that was cut short, nor something else; and nothing is touched then."""
+    """A truncated export or an unrelated file is rejected too, and the journal stays unchanged."""
     with running(tmp_path) as rig:
         rig.answer(take("t1"))
     export_and_repair.export(str(tmp_path), str(tmp_path / "out"))

@@ -1,4 +1,4 @@
-"""The routes' own guards, in this process: who is charged, whose keys they are, what is not let in."""
+"""The checks in the hub's HTTP routes, run in process: principals, idempotency keys and input validation."""
 
 from __future__ import annotations
 
@@ -51,15 +51,14 @@ def ask(rig: Rig) -> Ask:
     return exchange
 
 
-def test_what_another_hub_was_meant_to_do_is_not_done(ask: Ask, rig: Rig) -> None:
-    """It may stand in the place of one that granted, and knows nothing of that."""
+def test_a_request_addressed_to_another_hub_is_refused(ask: Ask, rig: Rig) -> None:
+    """This hub may have replaced the one that granted the client's claims, and know nothing of them."""
     status, told = ask("POST", "/v2/claim", CLAIM, **{"Synapse-Hub": "0" * 32})
     assert (status, told["reason"]) == (421, "INVALID_REQUEST") and not rig.hub.state.claims
     assert ask("POST", "/v2/claim", CLAIM, **{"Synapse-Hub": rig.hub.hub_id})[0] == 200
 
 
-def test_inv_cr_1_a_key_counts_within_its_agent_and_user(ask: Ask) -> None:
-    """Another agent's or another user's request under the same key is another request."""
+def test_inv_cr_1_an_idempotency_key_is_scoped_to_its_agent_and_user(ask: Ask) -> None:
     assert ask("POST", "/v2/claim", CLAIM, key="k")[0] == 200
     other = {**CLAIM, "agent": "ben", "task_id": "t2", "paths": ["docs"]}
     assert ask("POST", "/v2/claim", other, key="k")[1]["owner"] == "ben"
@@ -68,21 +67,21 @@ def test_inv_cr_1_a_key_counts_within_its_agent_and_user(ask: Ask) -> None:
 
 
 def test_inv_me_5_the_principal_is_the_peers_uid(ask: Ask, rig: Rig) -> None:
-    """Whatever names the client gives itself."""
+    """The agent name that the client sends does not matter."""
     ask("POST", "/v2/claim", CLAIM, uid=7)
     assert rig.hub.state.claims["", "t1"].principal == "uid:7"
 
 
-def test_inv_ll_1_a_lease_that_is_over_is_not_listed(ask: Ask, rig: Rig) -> None:
-    """Swept or not."""
+def test_inv_ll_1_an_expired_lease_is_not_listed(ask: Ask, rig: Rig) -> None:
+    """This holds even before the lease is swept."""
     ask("POST", "/v2/claim", {**CLAIM, "ttl_s": 30})
     assert len(ask("GET", "/v2/claims")[1]["claims"]) == 1
     rig.clock.at += 30
     assert ask("GET", "/v2/claims")[1]["claims"] == []
 
 
-def test_a_forced_release_needs_a_reason_that_says_something(ask: Ask) -> None:
-    """The holder is told it."""
+def test_a_forced_release_needs_a_non_blank_reason(ask: Ask) -> None:
+    """The reason is shown to the holder."""
     ask("POST", "/v2/claim", CLAIM)
     for reason in ("", "  "):
         body = {"task_id": "t1", "agent": "ben", "force": True, "reason_text": reason}
@@ -91,14 +90,12 @@ def test_a_forced_release_needs_a_reason_that_says_something(ask: Ask) -> None:
 
 
 @pytest.mark.parametrize("name", ["", " ", "a\x07", "x" * 257])
-def test_names_are_printable_and_not_blank(ask: Ask, name: str) -> None:
-    """Of agents and of tasks."""
+def test_agent_and_task_names_must_be_printable_short_and_not_blank(ask: Ask, name: str) -> None:
     assert ask("POST", "/v2/claim", {**CLAIM, "agent": name})[1]["reason"] == "INVALID_REQUEST"
     assert ask("POST", "/v2/claim", {**CLAIM, "task_id": name})[1]["reason"] == "INVALID_TASK"
 
 
-def test_a_body_has_a_size_a_depth_and_known_fields(ask: Ask) -> None:
-    """Each over its limit is refused and does nothing."""
+def test_a_body_is_refused_for_its_size_its_depth_or_unknown_fields(ask: Ask) -> None:
     large = json.dumps(CLAIM).encode() + b" " * MAX_BODY_BYTES
     assert ask("POST", "/v2/claim", large)[1]["reason"] == "TOO_LARGE"
     deep = (
@@ -110,22 +107,22 @@ def test_a_body_has_a_size_a_depth_and_known_fields(ask: Ask) -> None:
 
 
 @pytest.mark.parametrize("data", ['"\\ud800"', '{"\\udcff": 1}', "1e999", "[NaN]", "1" + "0" * 5000])
-def test_what_the_journal_could_not_give_back_is_refused(ask: Ask, data: str) -> None:
-    """And the writer goes on."""
+def test_data_that_the_journal_cannot_store_faithfully_is_refused(ask: Ask, data: str) -> None:
+    """The hub's writer keeps working afterwards."""
     ask("POST", "/v2/claim", CLAIM)
     raw = b'{"task_id": "t1", "agent": "ana", "data": ' + data.encode() + b"}"
     assert ask("POST", "/v2/checkpoint", raw)[1]["reason"] == "INVALID_REQUEST"
     assert ask("POST", "/v2/checkpoint", {"task_id": "t1", "agent": "ana", "data": [1.5, "\u00e9", 10**300]})[0] == 200
 
 
-def test_a_root_that_is_no_path_is_refused(ask: Ask) -> None:
-    """Not answered with a bug."""
+def test_an_invalid_worktree_root_is_refused(ask: Ask) -> None:
+    """The answer is a client error, not an internal error."""
     for root in ({}, {"b64": "!"}, "\ud800"):
         assert ask("POST", "/v2/worktrees", {"worktree": "wt:1", "root": root})[0] == 400
 
 
-def test_messages_on_the_wire(ask: Ask, rig: Rig) -> None:
-    """The members of the contract, and the watermark by which they go."""
+def test_the_message_routes_follow_the_wire_format(ask: Ask, rig: Rig) -> None:
+    """Acknowledged messages are no longer listed."""
     status, sent = ask("POST", "/v2/messages", {"agent": "ana", "to": "ben", "body": "hi", "client_msg_id": "m"})
     assert status == 200 and sent == {"seq": 1, "timestamp": rig.clock.at, "delivered": False, "now": rig.clock.at}
     ask("POST", "/v2/messages", {"agent": "cyd", "body": "all"})
@@ -152,14 +149,14 @@ def test_inv_dg_1_the_idempotency_key_is_ignored_for_chat(ask: Ask) -> None:
 
 @pytest.mark.parametrize("stamp", ["NaN", "Infinity", "-Infinity", "1e999", '"12"', "true", "null", "[1]", "{}"])
 def test_inv_ck_1_a_client_timestamp_that_is_no_finite_number_is_dropped(ask: Ask, stamp: str) -> None:
-    """The message is taken all the same."""
+    """The message itself is still accepted."""
     raw = b'{"agent": "ana", "to": "ben", "body": "hi", "client_timestamp": %s}' % stamp.encode()
     assert ask("POST", "/v2/messages", raw)[0] == 200
     assert ask("GET", "/v2/messages?agent=ben")[1]["messages"][0]["client_timestamp"] is None
 
 
-def test_messages_that_are_not_taken(ask: Ask, rig: Rig) -> None:
-    """Blank, too long, unprintable ids, unknown filters, the hub's own name, numbers that are none."""
+def test_invalid_message_requests_are_refused(ask: Ask, rig: Rig) -> None:
+    """The cases: blank or oversized texts, bad ids, unknown filters, the hub's own name, and invalid numbers."""
 
     def refused(method: str, target: str, body: object = None) -> str:
         reason: str = ask(method, target, body)[1]["reason"]
@@ -185,7 +182,7 @@ def test_messages_that_are_not_taken(ask: Ask, rig: Rig) -> None:
 
 
 def test_a_long_inbox_is_read_in_pages(ask: Ask, rig: Rig, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The oldest first, `pending` counts all, and `since_seq` goes on."""
+    """Pages start with the oldest message, and `since_seq` selects the next page."""
     monkeypatch.setattr("synapse_hub.api.messages.MAX_LISTED_MESSAGES", 3)
     for number in range(7):
         ask("POST", "/v2/messages", {"agent": "ana", "to": "ben", "body": f"{number}"})
@@ -198,8 +195,8 @@ def test_a_long_inbox_is_read_in_pages(ask: Ask, rig: Rig, monkeypatch: pytest.M
     assert read == [f"{number}" for number in range(7)]
 
 
-def test_the_board_on_the_wire(ask: Ask, rig: Rig) -> None:
-    """Members, filters, defaults, and what is not taken."""
+def test_the_routes_for_notes_and_offers_follow_the_wire_format(ask: Ask, rig: Rig) -> None:
+    """This covers fields, filters, defaults and invalid input."""
     clock = rig.clock
     given = {"agent": "ana", "namespace": "acme", "task_id": "t1", "text": "half"}
     assert ask("POST", "/v2/notes", given) == (200, {**given, "at": clock.at, "seq": 1, "now": clock.at})
@@ -230,8 +227,8 @@ def test_the_board_on_the_wire(ask: Ask, rig: Rig) -> None:
     assert ask("GET", "/v2/notes?since=1")[0] == ask("GET", "/v2/resources?x=1")[0] == 400
 
 
-def test_inv_dg_3_delivered_says_that_a_session_was_open_and_no_more(rig: Rig) -> None:
-    """Of the recipient; of anyone else, where it goes to all. The message waits in any case."""
+def test_inv_dg_3_delivered_only_means_that_a_recipient_had_an_open_session(rig: Rig) -> None:
+    """For a message to all, any session but the sender's counts. The message stays in the inbox either way."""
     proven = "d" * 64
     rig.answer(BindName(agent="ben", principal="uid:1", secret_sha256=proven))
     for sender, to, expected in (

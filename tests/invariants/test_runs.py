@@ -1,4 +1,4 @@
-"""A claim that names a process: each run is a holder of its own."""
+"""A run is a claim that names a process. Each run counts as a separate holder, even under one agent name."""
 
 from synapse_hub.core.commands import HandOff, ReleaseClaim, TakeClaim
 from synapse_hub.core.decide import decide
@@ -25,7 +25,7 @@ def test_runs_of_one_name_exclude_each_other_but_not_its_other_claims():
     assert decide(state, run("job", "docs", 2), 1.0).reason == "LEASE_LIVE"
 
 
-def test_an_extension_keeps_the_epoch_and_revives_nothing():
+def test_extending_a_run_keeps_its_epoch_and_fails_after_expiry():
     state, extension = after(run("job", "src", 1)), TakeClaim(agent="ci", task_id="job", process="1:0")
     answer = decide(state, extension, 10.0).answer
     assert (answer["epoch"], answer["lease_expires_at"]) == (state.epoch, 70.0)
@@ -40,7 +40,7 @@ def test_a_run_cannot_extend_or_end_the_next_holders_claim():
         assert decide(state, ReleaseClaim(**late, force=True, reason_text="gone"), 1.0).reason == "NOT_HELD"
 
 
-def test_crossed_waits_are_a_cycle_only_from_inside_the_runs():
+def test_mutual_waits_are_a_cycle_only_if_they_start_inside_the_runs():
     state, room = after(run("a", "a", 1, "eva"), run("b", "b", 2, "max")), WaitQueue()
 
     def wait(command):

@@ -1,4 +1,4 @@
-"""Hubs that share a journal in PostgreSQL: one leads, and the others know all that it knew when they take over."""
+"""Hubs that share a journal in PostgreSQL: one leads, and a standby that takes over has the leader's full state."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ postgres_store = pytest.importorskip("synapse_hub.journal.postgres_store", exc_t
 
 @contextmanager
 def standby(directory: Path, database: str, clock: FakeClock | None = None) -> Iterator[Rig]:
-    """A hub that finds another one leading."""
+    """Run a hub as a standby, while another hub leads."""
     directory.mkdir(exist_ok=True)
     rig = Rig(directory, clock or FakeClock(), database=database)
     try:
@@ -31,21 +31,21 @@ def standby(directory: Path, database: str, clock: FakeClock | None = None) -> I
 
 
 def until_it_grants(rig: Rig, most_s: float = 30.0) -> float:
-    """How long that took."""
+    """Wait until the hub grants claims, and return how many seconds that took."""
     began = time.monotonic()
     until(lambda: rig.hub.granting, most_s)
     return time.monotonic() - began
 
 
 def silence(store, monkeypatch):
-    """The leader sends no more heartbeats and does not notice, as if frozen. A standby then waits only briefly."""
+    """Stop the leader's heartbeats without its noticing, as if it were frozen. Also shorten a standby's wait."""
     monkeypatch.setattr(type(store), "leads", True)
     store._term = -2
     monkeypatch.setattr(postgres_store, "LEASE_S", 0.6)
 
 
 def test_a_journal_moves_into_a_database_and_back(tmp_path: Path, database: str) -> None:
-    """By nothing but where it is opened; claims, keys and epochs go along."""
+    """Opening the journal with or without the database is enough. Claims, keys and epochs are carried over."""
     with running(tmp_path) as rig:
         first = rig.answer(keyed(take("t1")))
     with running(tmp_path, database=database) as rig:
@@ -57,8 +57,8 @@ def test_a_journal_moves_into_a_database_and_back(tmp_path: Path, database: str)
         assert rig.answer(take("t3", paths=("x",)))["epoch"] > second["epoch"] > first["epoch"]
 
 
-def test_a_hub_that_leaves_is_replaced_at_once(tmp_path: Path, database: str) -> None:
-    """By one that has heard everything, and that says until then who leads."""
+def test_a_leader_that_stops_is_replaced_at_once(tmp_path: Path, database: str) -> None:
+    """The standby has all of the leader's state. Until the takeover, its refusals name the leader."""
     a, b = tmp_path / "a", tmp_path / "b"
     a.mkdir()
     with running(a, database=database) as first, standby(b, database) as second:
@@ -76,7 +76,7 @@ def test_a_hub_that_leaves_is_replaced_at_once(tmp_path: Path, database: str) ->
 def test_a_silent_leader_is_replaced_and_its_appends_are_refused(
     tmp_path: Path, database: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Whatever it believes: it learns what the other has granted, and stands by."""
+    """The old leader still believes that it leads. It must catch up with the new leader's grants, and stand by."""
     a, b = tmp_path / "a", tmp_path / "b"
     a.mkdir()
     with running(a, database=database) as first, standby(b, database) as second:
@@ -123,8 +123,10 @@ def test_a_leader_that_stalls_in_a_transaction_does_not_block_the_takeover(tmp_p
             resumed.set()
 
 
-def test_a_new_hub_knows_what_was_compacted(tmp_path: Path, database: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    """From a snapshot in the database, since the first rows are nowhere any more."""
+def test_a_new_hub_gets_compacted_state_from_a_snapshot(
+    tmp_path: Path, database: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The first rows have been deleted, so only the snapshot in the database has their effects."""
     monkeypatch.setattr(journal, "SNAPSHOT_EVERY", 40)
     monkeypatch.setattr(journal, "KEPT_EVENTS", 20)
     a, b = tmp_path / "a", tmp_path / "b"
@@ -147,13 +149,13 @@ def test_a_new_hub_knows_what_was_compacted(tmp_path: Path, database: str, monke
 
 
 def rows(database: str) -> list[int]:
-    """The numbers of the events that are there."""
+    """Return the sequence numbers of the events in the database."""
     with closing(postgres_store.Database(database)) as connection:
         return [seq for (seq,) in connection.run("SELECT seq FROM synapse_events ORDER BY seq")]
 
 
-def test_a_database_that_lost_its_end_gets_it_back(tmp_path: Path, database: str) -> None:
-    """As when a standby was promoted that had not heard of the last claims: a hub that has them gives them back."""
+def test_a_hub_restores_events_that_the_database_has_lost(tmp_path: Path, database: str) -> None:
+    """This can happen when a database replica that lacks the latest claims is promoted."""
     with running(tmp_path, database=database) as rig:
         for number in range(5):
             rig.answer(take(f"t{number}", paths=(f"d{number}",)))
@@ -165,8 +167,8 @@ def test_a_database_that_lost_its_end_gets_it_back(tmp_path: Path, database: str
     assert rows(database) == [1, 2, 3, 4, 5]
 
 
-def test_an_import_counts_for_all_hubs(tmp_path: Path, database: str) -> None:
-    """A hub that goes back to a backup takes the others along, whatever they had acknowledged."""
+def test_an_import_applies_to_all_hubs(tmp_path: Path, database: str) -> None:
+    """If one hub goes back to a backup, the others follow, even if they had acknowledged later events."""
     a, b = tmp_path / "a", tmp_path / "b"
     a.mkdir()
     b.mkdir()

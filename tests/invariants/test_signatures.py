@@ -1,4 +1,7 @@
-"""Signed requests: what proves them, for how long, and how often. The clock is an argument."""
+"""Signed requests between hubs: what a signature covers, how long it is valid, and that it counts only once.
+
+The time is passed as an argument, so no test needs a real clock.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,7 @@ from typing import Any
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
-# It is documented there, and re-exported without saying so.
+# The library documents this name in that module, but does not export it explicitly.
 from http_message_signatures.algorithms import ED25519
 from http_message_signatures.exceptions import InvalidSignature
 from http_message_signatures.resolvers import HTTPSignatureKeyResolver
@@ -39,7 +42,7 @@ def request(at: float = SIGNED_AT, nonce: str = "n", *, to: str = "a", key: Ed25
 
 
 def judge(given: SignedRequest, now: float = SIGNED_AT, *, started: float = 0.0, seen: SeenNonces | None = None) -> str:
-    """Who sent it, else the reason of the refusal."""
+    """Verify a request as hub a. Return its sender, or the reason of the refusal."""
     keys = {"b": KEY.public_key()}
     found = verify(
         given, recipient="a", keys=keys, now=now, started=started, seen=SeenNonces() if seen is None else seen
@@ -59,28 +62,28 @@ def judge(given: SignedRequest, now: float = SIGNED_AT, *, started: float = 0.0,
         (-3600.0, "EXPIRED"),
     ],
 )
-def test_inv_ck_2_both_edges_of_the_window(age: float, verdict: str) -> None:
-    """Ten seconds late and one second early pass, a moment more does not."""
+def test_inv_ck_2_a_signature_is_valid_only_within_its_time_window(age: float, verdict: str) -> None:
+    """A request may be up to ten seconds late or one second early."""
     assert judge(request(), SIGNED_AT + age) == verdict
 
 
-def test_inv_ck_2_what_was_signed_before_the_start_is_expired() -> None:
-    """A hub that has just started cannot know whether it was here before; what came later it takes at once."""
+def test_inv_ck_2_a_request_signed_before_the_hub_started_is_expired() -> None:
+    """A hub that has just started cannot know if such a request is a replay. Later requests are accepted at once."""
     assert judge(request(SIGNED_AT + 0.6), SIGNED_AT + 1, started=SIGNED_AT + 0.5) == "b"
     assert judge(request(SIGNED_AT + 0.4), SIGNED_AT + 1, started=SIGNED_AT + 0.5) == "EXPIRED"
     assert judge(request(), SIGNED_AT + 1, started=SIGNED_AT + 0.5) == "EXPIRED"
     assert judge(request(), SIGNED_AT + 1, started=SIGNED_AT) == "b"
 
 
-def test_who_started_on_a_clock_that_was_hours_ahead_is_to_be_restarted() -> None:
-    """All that is signed by the right time is from before its start, for hours: sending it again is no help."""
+def test_a_hub_whose_start_time_is_in_the_future_advises_a_restart() -> None:
+    """Its clock was hours ahead at its start. For hours, every request would seem older than that start."""
     keys = {"b": KEY.public_key()}
     found = verify(request(), recipient="a", keys=keys, now=SIGNED_AT, started=SIGNED_AT + 3600, seen=SeenNonces())
     assert isinstance(found, Refusal) and found.reason == "EXPIRED" and "hub restart" in found.fix
 
 
-def test_inv_ck_2_a_nonce_counts_once_for_as_long_as_the_window_is_open() -> None:
-    """At its last instant a replay is still known; other nonces, and the same one of another hub, are their own."""
+def test_inv_ck_2_a_nonce_is_accepted_only_once_within_its_window() -> None:
+    """A replay is detected up to the window's last instant. The same nonce from another hub is not a replay."""
     seen = SeenNonces()
     assert judge(request(), seen=seen) == "b"
     assert judge(request(), SIGNED_AT + WINDOW_S, seen=seen) == "NOT_AUTHORISED"
@@ -88,8 +91,8 @@ def test_inv_ck_2_a_nonce_counts_once_for_as_long_as_the_window_is_open() -> Non
     assert not seen.known("c", "000-n", SIGNED_AT)
 
 
-def test_inv_ck_2_a_clock_that_is_set_back_makes_no_replay_new() -> None:
-    """A nonce may be forgotten when its window is over, and is not let in again if the window seems to open anew."""
+def test_inv_ck_2_setting_the_clock_back_does_not_allow_a_replay() -> None:
+    """A nonce may be forgotten after its window. Its request stays refused if the window seems to open again."""
     seen = SeenNonces()
     assert judge(request(), seen=seen) == "b"
     later = SIGNED_AT + WINDOW_S + 100
@@ -100,15 +103,15 @@ def test_inv_ck_2_a_clock_that_is_set_back_makes_no_replay_new() -> None:
 
 
 def test_nonces_are_forgotten_with_their_window() -> None:
-    """What is kept is bounded by what can still come, not by how long the hub runs."""
+    """Memory use depends on the length of the window, not on how long the hub has run."""
     seen = SeenNonces()
     for second in range(100):
         assert seen.remember("b", str(second), SIGNED_AT + second, SIGNED_AT + second)
     assert len(seen) == WINDOW_S + 1
 
 
-def test_more_requests_than_can_be_told_apart_are_refused(monkeypatch: pytest.MonkeyPatch) -> None:
-    """At the bound nothing is forgotten early and nothing is let in unremembered."""
+def test_requests_are_refused_when_the_nonce_store_is_full(monkeypatch: pytest.MonkeyPatch) -> None:
+    """No nonce is dropped early, and no request is accepted without storing its nonce."""
     monkeypatch.setattr(signatures, "MAX_REMEMBERED_NONCES", 2)
     seen = SeenNonces()
     assert [judge(request(nonce=str(n)), seen=seen) for n in range(3)] == ["b", "b", "QUOTA_EXCEEDED"]
@@ -150,7 +153,7 @@ ALTERATIONS: dict[str, Callable[[SignedRequest], None]] = {
 
 @pytest.mark.parametrize("altered", ALTERATIONS)
 def test_inv_ck_2_anything_altered_is_refused(altered: str) -> None:
-    """Method, target, body, and every header that means something."""
+    """The signature covers the method, the target, the body and each header that the hub uses."""
     given = request()
     ALTERATIONS[altered](given)
     assert judge(given) == "NOT_AUTHORISED"
@@ -161,7 +164,7 @@ def test_inv_ck_2_anything_altered_is_refused(altered: str) -> None:
     [("created=1000000", "created=1000001"), ('nonce="000-n"', 'nonce="000-m"'), ('keyid="b"', 'keyid="c"')],
 )
 def test_inv_ck_2_time_nonce_and_sender_are_covered(name: str, value: str) -> None:
-    """What the signature says of itself cannot be altered either."""
+    """The signature's own parameters cannot be altered either."""
     given = request()
     assert name in given.headers["signature-input"]
     given.headers["signature-input"] = given.headers["signature-input"].replace(name, value)
@@ -169,20 +172,20 @@ def test_inv_ck_2_time_nonce_and_sender_are_covered(name: str, value: str) -> No
 
 
 def test_inv_ck_2_a_request_is_for_one_hub() -> None:
-    """What was signed for another hub proves nothing here, and neither does another's key."""
+    """A request that was signed for another hub is refused, and so is one that was signed with another key."""
     assert judge(request(to="c")) == "NOT_AUTHORISED"
     assert judge(request(key=Ed25519PrivateKey.generate())) == "NOT_AUTHORISED"
 
 
 def test_a_host_name_is_not_covered() -> None:
-    """A hub may be reached under several."""
+    """A hub may be reachable under several host names."""
     given = request()
     given.headers["host"] = "another:1"
     assert judge(given) == "b"
 
 
-def test_two_signatures_are_one_too_many() -> None:
-    """Both of the sender, one after the other: which one counts would be anybody's guess."""
+def test_a_request_with_two_signatures_is_refused() -> None:
+    """Even if both are the sender's, it would be unclear which one counts."""
     first, second = request(), request(nonce="m")
     for name in ("signature", "signature-input"):
         first.headers[name] += ", " + second.headers[name].replace("hub=", "hub2=", 1)
@@ -208,7 +211,7 @@ class _Message:
 
 
 def library(given: SignedRequest) -> tuple[object, ...]:
-    """Sender, second and nonce of a signature, as the general library for RFC 9421 reads it; () where it is none."""
+    """Verify with the general RFC 9421 library. Return sender, creation time and nonce, or () if invalid."""
     needed = tuple(name for name in given.covered() if name != "content-digest")
     verifier = _AnyTime(signature_algorithm=ED25519, key_resolver=_Keys())
     try:
@@ -220,8 +223,7 @@ def library(given: SignedRequest) -> tuple[object, ...]:
     return tuple(found.parameters.get(name) for name in ("keyid", "created", "nonce"))
 
 
-def test_inv_ck_2_the_general_library_proves_what_is_signed_here() -> None:
-    """Our one form is RFC 9421."""
+def test_inv_ck_2_a_general_rfc_9421_library_accepts_our_signatures() -> None:
     assert library(request()) == ("b", SIGNED_AT, "000-n")
 
 
@@ -231,8 +233,8 @@ def test_inv_ck_2_the_general_library_proves_what_is_signed_here() -> None:
     st.integers(0, 3),
     st.text(st.characters(max_codepoint=255), max_size=3),
 )
-def test_inv_ck_2_nothing_is_accepted_that_the_library_does_not_prove(name: str, at: int, gone: int, put: str) -> None:
-    """A few characters of a header replaced by others: what counts here is proved there as well."""
+def test_inv_ck_2_we_accept_no_signature_that_the_library_rejects(name: str, at: int, gone: int, put: str) -> None:
+    """Each case replaces a few random characters of one header."""
     made = request()
     before = made.headers.get(name, "")
     made.headers[name] = before[:at] + put + before[at + gone :]
@@ -241,7 +243,7 @@ def test_inv_ck_2_nothing_is_accepted_that_the_library_does_not_prove(name: str,
 
 
 def test_a_header_that_cannot_be_signed_is_not_sent() -> None:
-    """It would arrive as something else."""
+    """A value with a line break would arrive as different headers."""
     made = SignedRequest("POST", "/v2/claim", {"idempotency-key": "a\r\nb: c"}, BODY)
     with pytest.raises(ValueError, match="cannot be signed"):
         Signer("b", KEY).sign(made, "a", now=SIGNED_AT, nonce="n")
