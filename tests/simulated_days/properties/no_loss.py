@@ -1,4 +1,8 @@
-"""1. No mark vanishes, unless its writer removed it, the person said yes to it, or a printed command brings it back."""
+"""Property 1: no work is lost.
+
+A mark may vanish only if its writer removed it, if the user approved its removal, or if the product printed a command
+that brings it back. The further cases that are not judged are counted as an `Exemption`.
+"""
 
 from __future__ import annotations
 
@@ -35,9 +39,10 @@ def watch(day: Day, act: Act) -> None:
 
 
 def bring_back(day: Day, loss: Loss) -> None:
-    """Type the printed commands until the marks are back.
+    """Run the printed recovery commands until the lost marks are back, and fail if they do not come back.
 
-    One that fails may print another. One that succeeds may have restored a later loss of the file, so it is repeated.
+    A command that fails may print another one to try. A command that succeeds may have restored a later loss of the
+    same file, so it is repeated.
     """
     day.facts.losses.remove(loss)
     root = loss.root if loss.root in day.now.worktrees else loss.machine.clone
@@ -63,7 +68,7 @@ def _missing(day: Day, loss: Loss) -> Marks:
 
 
 def _approved(day: Day, act: Act, gone: Marks) -> Marks:
-    """The marks of others that the call took away with the person's yes."""
+    """Return the marks of others that an agent's call removed with the user's approval."""
     if not isinstance(act.actor, Session) or not act.call.ran:
         return marks.NONE
     committed = day.oracle.marks(act.before.worktrees[act.root].head)
@@ -87,7 +92,11 @@ def _own(act: Act, among: Marks) -> Marks:
 
 
 def _note_given_up(day: Day, act: Act, approved: Marks) -> None:
-    """To edit a committed line is ordinary work. So is all that a person does by hand, or has said yes to."""
+    """Record the marks that were removed on purpose, so that they do not count as lost later.
+
+    These are committed lines that were edited, and uncommitted lines that a user removed by hand, that their own agent
+    removed, or whose removal the user approved.
+    """
     if act.kind not in (Kind.EDIT, Kind.DISCARD) or act.root not in act.before.worktrees:
         return
     committed = day.oracle.marks(act.before.worktrees[act.root].head)
@@ -101,13 +110,19 @@ def _note_given_up(day: Day, act: Act, approved: Marks) -> None:
 
 
 def _note_returned(day: Day, act: Act) -> None:
-    """A lost mark may come back by another way, such as an undo. If it goes again, that act is checked for it."""
+    """Stop counting a mark as lost once it has come back in another way, such as by an undo.
+
+    If it vanishes again, the act that removes it is checked as usual.
+    """
     for loss in day.facts.losses:
         loss.marks -= act.added
 
 
 def _check_command(day: Day, act: Act, gone: Marks) -> None:
-    """An undo and its reversal are meant to remove marks, and the fourth property says which."""
+    """Check that a ``synapse-git`` command lost nothing.
+
+    An undo and its reversal are meant to remove marks. Property 4 checks which ones.
+    """
     if "undo " in act.command or act.command.startswith(("synapse-git undo", "synapse-git redo")):
         day.exempt(Exemption.UNDONE, len(gone))
     elif gone:
@@ -135,7 +150,11 @@ def _check_call(day: Day, act: Act, gone: Marks, approved: Marks) -> None:
 
 
 def _builds_on_an_idle_agent(day: Day, act: Act, lost: Marks) -> bool:
-    """Does the call name the files of an ended session's lines, or rewrite an idle one's and say so?"""
+    """Return true if the call knowingly replaced lines of agents that are no longer working.
+
+    The call must name the files. If their sessions have ended, the product must have offered no recovery. If they are
+    only idle, it must have said that the call "rewrote" their lines.
+    """
     writers = set(map(marks.writer, lost))
     is_named = all(printed.names(act.command, path) for path in act.before.paths_with(lost))
     if not is_named or not act.removed >= lost or not all(writer.startswith("agent") for writer in writers):
@@ -151,7 +170,10 @@ def _restoring(text: str) -> list[str]:
 
 
 def _advice_for_edit(day: Day, act: Act, lost: Marks) -> list[str]:
-    """An edit that quotes the person's lines takes them knowingly, so it is enough that `recover` names it."""
+    """Return the recovery command for an edit that quoted and replaced the user's lines.
+
+    Such an edit replaces the lines knowingly, so it is enough that `recover` lists it.
+    """
     is_quoted = act.command.startswith("Edit ") and lost <= marks.find(act.command)
     if not is_quoted or any(marks.writer(mark) != act.machine.name for mark in lost):
         return []
@@ -161,7 +183,7 @@ def _advice_for_edit(day: Day, act: Act, lost: Marks) -> list[str]:
 
 
 def _advice_in_status(day: Day, act: Act) -> list[str]:
-    """The report of an earlier loss does not count."""
+    """Wait for ``status`` to report a loss since the act began, and return its recovery commands."""
     for _ in day.patiently():
         items = day.query(act.machine, "status").json()["needs_you"]
         losses = [item for item in items if item["kind"] == "loss" and item["at"] >= int(act.began)]
@@ -171,7 +193,7 @@ def _advice_in_status(day: Day, act: Act) -> list[str]:
 
 
 def _check_no_copies(day: Day, act: Act) -> None:
-    """A file that was moved must not come back beside its new self, unless the person is told of that one."""
+    """Check that a recovery did not duplicate a moved file, unless it told the user the file's new name."""
     before, after = act.before.worktrees[act.root], act.after.worktrees[act.root]
     if "--beside" in act.command:
         day.facts.wanted_copies |= after.files.keys() - before.files.keys()

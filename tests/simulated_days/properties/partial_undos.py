@@ -1,4 +1,4 @@
-"""Part of 4: the undos that take less than one turn, or more."""
+"""Part of property 4: undos of a part of a turn, of several turns, or with ``--force``."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.simulated_days.properties import no_doubt, same_order, true_undos
 
 
 def check(day: Day, act: Act, turn: Turn, chosen: Marks) -> None:
-    """The ``chosen`` marks are gone unless they are committed, and only the turn's lines have changed."""
+    """Check that the ``chosen`` marks are gone unless committed, and that only the turn's lines changed."""
     day.count("property", "4 true turns: undos of a part, or of several")
     after = act.after.worktrees[act.root]
     true_undos.check_others_stay(day, act, turn)
@@ -30,10 +30,10 @@ def check(day: Day, act: Act, turn: Turn, chosen: Marks) -> None:
 
 
 def check_place(day: Day, act: Act, turn: Turn, path: str, chosen: Marks) -> None:
-    """Only the changes that touch the ``chosen`` lines of a file are undone."""
+    """Check that only the changes that touch the ``chosen`` lines of a file were undone."""
     check(day, act, turn, chosen)
     before = act.before.worktrees[act.root]
-    # A line that the turn found in the file, and left as it was, ends a change.
+    # Split the file into runs of changed lines. A marked line that the turn left as it was ends a run.
     unchanged = set((turn.earlier.get(path) or "").splitlines())
     runs = [set()]
     for line in before.texts[path].splitlines():
@@ -47,13 +47,17 @@ def check_place(day: Day, act: Act, turn: Turn, path: str, chosen: Marks) -> Non
 
 
 def check_file_count(day: Day, act: Act, most: int) -> None:
-    """At most so many files have changed. A move has several names."""
+    """Check that at most ``most`` files changed. A move changes several paths, so it may exceed a limit above 0."""
     if len(act.paths) > most and not (most and act.moved):
         day.fail("an undo took more than was chosen", ", ".join(sorted(act.paths)), act.said)
 
 
 def check_forced(day: Day, act: Act, turn: Turn) -> None:
-    """Force may cost others their lines, but only in the turn's files, and only if somebody has touched them."""
+    """Check a forced undo.
+
+    It may remove others' lines, but only in the turn's files, and only if more than the turn's own writes changed those
+    files.
+    """
     if true_undos.is_undisturbed(act, turn):
         true_undos.check(day, act, turn)
         return
@@ -68,7 +72,7 @@ def check_forced(day: Day, act: Act, turn: Turn) -> None:
 
 
 def as_one(turns: Sequence[Turn]) -> Turn:
-    """One turn that has done what these have, oldest first."""
+    """Combine ``turns``, given oldest first, into one turn that has done all that they did."""
     whole = replace(turns[0], earlier=dict(turns[0].earlier))
     for turn in turns[1:]:
         whole.wrote |= turn.wrote

@@ -1,4 +1,7 @@
-"""2. Our push adds only the branch's marks and its base's, and removes no unmerged one. "Merged" means merged."""
+"""Property 2: the product pushes the right commits, and calls a branch merged only if it is.
+
+A push by ``synapse-git`` adds only the marks of the branch and of its base, and removes no unmerged mark.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ def watch(day: Day, act: Act) -> None:
 
 
 def check_landing(day: Day, act: Act, name: str, landing: dict) -> None:
-    """``landing``: what ``land --json`` says of the branch or detached worktree ``name``."""
+    """Check ``landing``, which is what ``land --json`` reports for the branch or detached worktree ``name``."""
     tip = tip_of(act, name)
     chain = day.facts.chain(name)
     if landing["status"] in ("pushed", "landed") and chain:
@@ -40,7 +43,11 @@ def check_landing(day: Day, act: Act, name: str, landing: dict) -> None:
 
 
 def check_squash(day: Day, act: Act, gained: Marks) -> bool:
-    """Check a commit after a soft reset onto a base that has ``gained`` marks. True if it takes them out."""
+    """Check a squash by a soft reset onto a base that has meanwhile ``gained`` marks.
+
+    Return true if the new commit reverts any of those marks. That is a violation, unless the user did it and was
+    warned.
+    """
     day.count("property", "2 right pushes: squashes")
     reverted = gained - day.oracle.marks(act.after.worktrees[act.root].head)
     if not reverted:
@@ -53,7 +60,7 @@ def check_squash(day: Day, act: Act, gained: Marks) -> bool:
 
 
 def check_merged(day: Day, act: Act, name: str, tip: str) -> None:
-    """The product has called the branch merged."""
+    """Check that a branch which the product has called merged really is."""
     day.count("property", "2 right pushes: called merged")
     lacking = min((unmerged(day, tip, base) for base in _base_tips(day, act, name)), key=len)
     if lacking:
@@ -61,7 +68,10 @@ def check_merged(day: Day, act: Act, name: str, tip: str) -> None:
 
 
 def unmerged(day: Day, tip: str, base: str) -> Marks:
-    """The marks that ``tip`` adds or removes, and ``base`` does not. The base may have changed a line again since."""
+    """Return the marks that ``tip`` adds or removes, and ``base`` does not.
+
+    A line that reached the base counts as merged, even if the base has changed it again since.
+    """
     change = day.oracle.change(tip, since=base)
     present = day.oracle.marks(base)
     arrived = present | (day.oracle.history(base) - day.facts.reverted)
@@ -75,7 +85,10 @@ def tip_of(act: Act, name: str) -> str:
 
 
 def _check_inherited(day: Day, act: Act, name: str, into: str) -> None:
-    """If unmerged work of the branch on which ``name`` began goes along, a branch with it must be named."""
+    """Check that the product warns when a stacked branch lands unmerged work of the branch below it.
+
+    Its output must name another branch that has that work.
+    """
     clone = act.before.clones[act.machine]
     lower = day.facts.bases[name]
     if lower not in clone.branches or name.partition("-")[0] != act.machine.name:
@@ -94,7 +107,10 @@ def _check_inherited(day: Day, act: Act, name: str, into: str) -> None:
 
 
 def _was_undone(day: Day, act: Act, name: str, tip: str) -> bool:
-    """The base got the branch's lines, and has none of them any more. To delete a new file reverts it too."""
+    """Return true if the base received the branch's lines, and has none of them any more.
+
+    That looks like a revert, even if somebody only deleted the branch's new file.
+    """
     base = act.before.remote[day.published(day.facts.leads_to(name))]
     arrived = day.oracle.change(tip, since=base).added & day.oracle.history(base)
     return bool(arrived) and not arrived & day.oracle.marks(base)

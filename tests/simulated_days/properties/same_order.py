@@ -1,4 +1,4 @@
-"""Part of 4 and 7: a patch, a commit or an undo has each file's lines in the order in which they stood."""
+"""Part of properties 4 and 7: a patch, a commit or an undo keeps the order of each file's lines."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ from tests.simulated_days.facts import Act, Kind
 
 
 def watch(day: Day, act: Act) -> None:
-    """Record the versions of files. What the product has just written is no evidence for itself."""
+    """Record the order of the marks in each version of each file.
+
+    The state after a command of the product is left out, since its output must not be evidence for itself.
+    """
     states = [act.before]
     if act.kind is not Kind.PRODUCT:
         states.append(act.after)
@@ -23,14 +26,17 @@ def watch(day: Day, act: Act) -> None:
 
 
 def check(day: Day, what: str, files: Iterable[marks.Order], said: str) -> None:
-    """``what``: the subject of the finding, such as "a commit"."""
+    """Fail if a file's marks are out of order. ``what`` is the subject of the finding, such as "a commit"."""
     for order in files:
         if fault := disorder(order, day.facts.versions):
             day.fail(f"{what} has lines out of order", fault, said)
 
 
 def disorder(order: marks.Order, versions: set[marks.Order]) -> str:
-    """How ``order`` contradicts the versions, if it does. Lines that were never in one file may stand either way."""
+    """Describe how ``order`` contradicts the known ``versions``, or return ''.
+
+    Two lines that were never in the same file may be in either order.
+    """
     if order in versions:
         return ""
     for mark, count in Counter(order).items():

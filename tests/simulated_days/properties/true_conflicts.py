@@ -1,6 +1,7 @@
-"""3. ``conflicts`` agrees with Git's merge, or says what it did not compare.
+"""Property 3: ``conflicts`` agrees with Git's merge, or says what it did not compare.
 
-A verdict is True for a conflict, False for none, and None where Git's answer depends on how the work is merged.
+A *verdict* is Git's answer for two branches: True for a conflict, False for none, and None if the answer depends on how
+the work is merged.
 """
 
 from __future__ import annotations
@@ -20,7 +21,11 @@ _WORDS = {True: "conflict", False: "clean", None: "it depends"}
 
 
 class Side(NamedTuple):
-    """``commit`` has its uncommitted work too. ``base``: the long-lived branch that it leads to, as last fetched."""
+    """A branch or detached worktree to compare.
+
+    ``commit`` includes its uncommitted work. ``base`` is the long-lived branch that it will be merged into, as last
+    fetched.
+    """
 
     name: str
     commit: str
@@ -28,7 +33,7 @@ class Side(NamedTuple):
 
 
 def check(day: Day, act: Act) -> None:
-    """``act`` has run ``conflicts --json``."""
+    """Compare the output of ``conflicts --json``, which ``act`` has run, with Git's verdicts."""
     report = act.call.result.json()
     if "conflicts" not in report and not act.succeeded and report.get("detail"):
         day.exempt(Exemption.NOTHING_COMPARED)
@@ -59,7 +64,10 @@ def check(day: Day, act: Act) -> None:
 
 
 def _check_elsewhere(day: Day, act: Act, ours: dict[str, Side]) -> None:
-    """Hubs compare with fetched branches and other machines in the background, so they get time to agree."""
+    """Check the conflicts with fetched branches and with other machines.
+
+    Hubs compute those in the background, so the check is retried until it passes or times out.
+    """
     refs = day.now.clones[act.machine].refs
     verdicts = {}
     for one, other in itertools.product(ours.values(), _sides_elsewhere(day, act.machine)):
@@ -104,7 +112,10 @@ def _disagreement(day: Day, report: dict, verdicts: dict[tuple[str, str], bool |
 
 
 def _covers(gap: dict, pair: tuple[str, str]) -> bool:
-    """Does what was not compared include a side of the pair? A branch's name begins with that of its machine."""
+    """Return true if ``gap``, which the product says it did not compare, includes a side of the pair.
+
+    A branch's name begins with the name of its machine.
+    """
     if gap["branch"]:
         return gap["branch"].removeprefix("origin/") in pair
     if gap.get("worktree"):
@@ -139,7 +150,7 @@ def _sides(day: Day, machine: Machine) -> dict[str, Side]:
 
 
 def _verdicts(day: Day, act: Act, sides: dict[str, Side]) -> dict[frozenset[str], bool | None]:
-    """For each side with its base, and each two sides that have the same base."""
+    """Return Git's verdict for each side with its base, and for each two sides that have the same base."""
     refs = day.now.clones[act.machine].refs
     verdicts = {}
     for side in sides.values():
@@ -149,7 +160,8 @@ def _verdicts(day: Day, act: Act, sides: dict[str, Side]) -> dict[frozenset[str]
             verdicts[frozenset({one.name, other.name})] = _with_each_other(day, one, other, refs[one.base])
     looked_at = {side.name for side in sides.values() if (side.name, side.commit) in day.facts.looked_at}
     for pair, verdict in verdicts.items():
-        # Somebody else's branch that was only looked at is not ours to merge, so silence is right too.
+        # The user will not merge somebody else's branch that they only looked at. So the product may leave its
+        # conflicts out.
         if verdict and pair & looked_at:
             verdicts[pair] = None
     return verdicts
@@ -162,7 +174,7 @@ def _with_base(day: Day, side: Side, base: str) -> bool | None:
 
 
 def _with_each_other(day: Day, one: Side, other: Side, base: str) -> bool | None:
-    """Both orders of merging into the base must agree."""
+    """Return the verdict for merging both sides into the base. It is None unless both orders agree."""
     if _with_base(day, one, base) is not False or _with_base(day, other, base) is not False:
         return None
     if _share_a_change(day, one.commit, other.commit):
@@ -174,7 +186,10 @@ def _with_each_other(day: Day, one: Side, other: Side, base: str) -> bool | None
 
 
 def _share_a_change(day: Day, one: str, other: str) -> bool:
-    """After a squash or a cherry-pick, a merge can conflict where a rebase would skip the commit."""
+    """Return true if both commits have the same change through different commits.
+
+    That happens after a squash or a cherry-pick. A merge can then conflict where a rebase would skip the commit.
+    """
     oracle = day.oracle
     common = oracle.history(oracle.merge_base(one, other))
     if (oracle.history(one) & oracle.history(other)) - common or oracle.share_a_patch(one, other):
@@ -193,7 +208,10 @@ def _pair(day: Day, sides: dict[str, Side], conflict: dict) -> frozenset[str]:
 
 
 def _name(day: Day, sides: dict[str, Side], side: dict) -> str:
-    """Our name for a side of the report. A local long-lived branch without work of its own stands for the remote's."""
+    """Return the simulation's name for a side of the report.
+
+    A local long-lived branch that equals the remote's stands for the remote's.
+    """
     if side["worktree"]:
         return day.worktree(Path(side["worktree"])).name
     branch = side["branch"]

@@ -1,4 +1,4 @@
-"""Part of 7: ``commit``, ``split`` and ``undo WRITER`` take exactly the changes that were asked for."""
+"""Part of property 7: ``commit``, ``split`` and ``undo WRITER`` take exactly the requested changes."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def request_of(day: Day, act: Act) -> Request:
 
 
 def check_commit(day: Day, act: Act) -> None:
-    """``act`` has run ``commit``, which may act in another worktree."""
+    """Check the ``commit`` that ``act`` has run. It may have committed in another worktree."""
     day.count("property", "7 true writers: commits")
     request = request_of(day, act)
     for root, before in act.before.worktrees.items():
@@ -46,7 +46,7 @@ def check_commit(day: Day, act: Act) -> None:
 
 
 def check_split(day: Day, act: Act) -> None:
-    """The writer's changes have left the checkout, and are in the new worktree."""
+    """Check that the writer's changes have left the checkout, and are in the new worktree."""
     day.count("property", "7 true writers: splits")
     request = request_of(day, act)
     _check_taken(day, act, "a split's removal", request)
@@ -56,7 +56,7 @@ def check_split(day: Day, act: Act) -> None:
 
 
 def check_undo(day: Day, act: Act) -> None:
-    """The writer's changes are gone, and only lines that it had removed are back."""
+    """Check that the writer's changes are gone, and that only lines which that writer had removed are back."""
     day.count("property", "7 true writers: undos")
     day.facts.given_up |= act.removed
     request = request_of(day, act)
@@ -75,7 +75,10 @@ def _check_taken(day: Day, act: Act, what: str, request: Request) -> None:
 
 
 def _is_rightly_refused(day: Day, act: Act, request: Request) -> bool:
-    """Does the refusal name a file that has other changes too, or that was moved? That is counted."""
+    """Return true if the command failed and named a file that has other changes too, or that was moved.
+
+    Such a refusal is counted as an exemption.
+    """
     if act.succeeded:
         return False
     worktree = act.before.worktrees[act.root]

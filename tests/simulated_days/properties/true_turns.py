@@ -1,4 +1,4 @@
-"""4. A turn shows exactly the marks that its agent wrote or removed. See also `true_undos`."""
+"""Property 4: a turn's diff shows exactly the marks that its agent wrote or removed. See also `true_undos`."""
 
 from __future__ import annotations
 
@@ -32,13 +32,16 @@ def watch(day: Day, act: Act) -> None:
 
 
 def _moved_in_the_index(day: Day, act: Act) -> marks.Marks:
-    """``git mv`` also moves the staged version, which a checkout may write into the file later."""
+    """Return the staged marks of the paths that the act removed from the index.
+
+    ``git mv`` also moves the staged version, which a checkout may write into the file later.
+    """
     before, after = act.before.worktrees[act.root].index, act.after.worktrees[act.root].index
     return marks.union(day.oracle.marks(before[path]) for path in before.keys() - after.keys())
 
 
 def check_diff(day: Day, turn: Turn) -> None:
-    """The turn has just ended."""
+    """Check the listing and the diff of a turn that has just ended, and record its name and number."""
     day.count("property", "4 true turns: diffs")
     if listed := day.listed(turn):
         turn.agent, turn.number = listed["agent"], listed["turn"]

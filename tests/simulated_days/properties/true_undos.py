@@ -1,4 +1,7 @@
-"""Part of 4: an undo takes out what is uncommitted of its turn, and nothing else. Its reversal is exact."""
+"""Part of property 4: an undo removes its turn's uncommitted changes, and nothing else.
+
+Reversing the undo restores the files exactly.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,10 @@ _IGNORED = ".env"
 
 
 def watch(day: Day, act: Act) -> None:
-    """Record each turn's files as they were before it, and the first act that was more than its own write."""
+    """Record each file's content before a turn first changes it, and the first act that disturbs those files.
+
+    The turn's own edits and discards do not count as disturbing.
+    """
     for turn in (*day.facts.open_turns.values(), *day.facts.listed_turns):
         before = act.before.worktrees.get(turn.session.root)
         after = act.after.worktrees.get(turn.session.root)
@@ -61,7 +67,7 @@ def check(day: Day, act: Act, turn: Turn) -> None:
 
 
 def is_undisturbed(undo: Act, turn: Turn) -> bool:
-    """Have only the turn's own writes changed its files? Then its undo has one right result."""
+    """Return true if only the turn's own writes have changed its files. Its undo then has one right result."""
     first = turn.overwritten_by if "--committed" in undo.command else turn.disturbed_by
     return not turn.doubtable & turn.earlier.keys() and (first is None or first.after is undo.after)
 
@@ -78,7 +84,7 @@ def check_reversal(day: Day, undo: Act, reversal: Act) -> None:
 
 
 def check_others_stay(day: Day, act: Act, turn: Turn) -> None:
-    """The undo has changed only what the turn did."""
+    """Check that the undo has changed only what the turn did."""
     day.facts.given_up |= act.removed
     before, after = act.before.worktrees[act.root], act.after.worktrees[act.root]
     for path in sorted(before.texts.keys() - after.texts.keys()):
@@ -106,7 +112,7 @@ def _common_lines(worktree: Worktree) -> int:
 
 
 def _formats_only(turn: Turn, before: Worktree, after: Worktree) -> bool:
-    """Has only the layout of the turn's own lines changed?"""
+    """Return true if only the layout of the turn's own lines has changed."""
     old, new = "".join(before.texts.values()), "".join(after.texts.values())
     changed = marks.find("\n".join(set(old.splitlines()) - set(new.splitlines())))
     adds_lines = new.count("\n") > old.count("\n")
@@ -127,7 +133,7 @@ def _others_lines(worktree: Worktree, turn: Turn) -> Counter[tuple[str, marks.Or
 
 
 def _check_earlier_files(day: Day, act: Act, turn: Turn) -> None:
-    """Only the turn's writes have changed its files, so there is one right result."""
+    """Check that an undisturbed turn's files are restored byte for byte, and that no other file changed."""
     day.count("property", "4 true turns: undos, to the byte", bool(turn.earlier))
     expected = act.before.worktrees[act.root].texts | turn.earlier
     found = act.after.worktrees[act.root].texts
@@ -161,7 +167,7 @@ def _check_marks(day: Day, act: Act, turn: Turn) -> None:
 
 
 def _still_removed(day: Day, worktree: Worktree, turn: Turn) -> Marks:
-    """The marks of HEAD that are missing from the files by this turn's doing alone."""
+    """Return the marks of HEAD that are missing from the files only because this turn removed them."""
     found = set()
     for change in true_writers.uncommitted(day, worktree):
         if change.startswith("-") and day.facts.writers[worktree.root, change] == {turn.session}:

@@ -1,6 +1,7 @@
-"""7. ``diff WRITER`` shows exactly the uncommitted changes of that writer. See also `true_parts`.
+"""Property 7: ``diff WRITER`` shows exactly that writer's uncommitted changes. See also `true_parts`.
 
-A change is a mark with a sign: ``+ann_0042`` is in the files and not in HEAD, and ``-old_0003`` the other way round.
+A *change* is a mark with a sign. ``+ann_0042`` is in the files and not in HEAD, and ``-old_0003`` is in HEAD and not in
+the files.
 """
 
 from __future__ import annotations
@@ -24,9 +25,10 @@ from tests.simulated_days.snapshot import Worktree
 
 
 class Request(NamedTuple):
-    """The changes that a command is to take: those of ``names``, in ``files`` and ``turns`` if any are given.
+    """The changes that a command should take: those by ``names``, limited to ``files`` and ``turns`` if given.
 
-    ``agent``: the session that commits or splits. The person's corrections then go along.
+    ``agent`` is the session that commits or splits, if an agent does. The user's corrections of its lines are then
+    included.
     """
 
     names: set[str]
@@ -64,7 +66,8 @@ def watch(day: Day, act: Act) -> None:
                 makers.update(writers)
                 day.facts.writers[after.root, change] = writers
                 continue
-            # A pop or a recovery brings back an earlier change. A reset makes it anew, except for the person's lines.
+            # A stash pop or a recovery brings back an earlier change, which keeps its writers. If a reset uncommits a
+            # change, the actor counts as a writer too, except for lines that the user wrote.
             is_persons_line = change.startswith(f"+{act.machine.name}_")
             is_reset = change in between(day, after.head, before.head)
             if not makers or "--committed" in act.command or (is_reset and not is_persons_line):
@@ -73,6 +76,7 @@ def watch(day: Day, act: Act) -> None:
 
 
 def uncommitted(day: Day, worktree: Worktree) -> Marks:
+    """Return the worktree's uncommitted changes, as signed marks."""
     present = marks.find("".join(worktree.sources.values()))
     committed = day.oracle.marks(worktree.head)
     return _signed(Change(present - committed, committed - present))
@@ -112,7 +116,7 @@ def _check_diffs(day: Day, worktree: Worktree, writer: str) -> None:
 
 
 def _rewritten(day: Day, worktree: Worktree, name: str, changes: Marks) -> set[str]:
-    """The writer's own lines on which an agent has built. Its diff may show them as they were written."""
+    """Return the writer's added lines that an agent has since replaced. The writer's diff may still show them."""
     found = set()
     for mark in day.facts.replaced - marks.find("".join(worktree.sources.values())):
         makers = day.facts.makers.get((worktree.machine, f"+{mark}"), ())
@@ -123,7 +127,10 @@ def _rewritten(day: Day, worktree: Worktree, name: str, changes: Marks) -> set[s
 
 
 def _is_anothers(day: Day, act: Act, mark: str) -> bool:
-    """Has another written the line, or put it back, as the person does by undoing a commit that removed it?"""
+    """Return true if somebody other than the actor wrote the line or put it back.
+
+    For example, the user puts a line back by undoing a commit that removed it.
+    """
     writers = day.facts.writers.get((act.root, f"+{mark}"), {act.actor})
     return marks.writer(mark) != act.actor.name or writers != {act.actor}
 
@@ -137,7 +144,7 @@ def _note_rewrites(day: Day, act: Act) -> None:
 
 
 def _note_adopted(day: Day, act: Act) -> None:
-    """A session may get the changes of earlier ones, in the files of which it is told so."""
+    """Record that a session has taken over ended sessions' changes, in the files that the product calls "yours now"."""
     for line in act.said.splitlines():
         if "yours now" not in line:
             continue
@@ -168,7 +175,10 @@ def _note_unmarked(day: Day, actor: Actor, before: Worktree, after: Worktree) ->
 
 
 def _movers_of_deleted(day: Day, act: Act, mark: str) -> set[Actor]:
-    """If the act deletes a file whose move is uncommitted, then it was the mover who deleted HEAD's file."""
+    """Return the actors who moved ``mark``, if the act deletes a file that is not in HEAD.
+
+    If a file is moved and then deleted under its new name, it was the mover who deleted HEAD's file.
+    """
     before, after = act.before.worktrees[act.root], act.after.worktrees[act.root]
     deleted = before.texts.keys() - after.texts.keys()
     if deleted <= day.oracle.files(before.head).keys():
@@ -177,7 +187,7 @@ def _movers_of_deleted(day: Day, act: Act, mark: str) -> set[Actor]:
 
 
 def requested(day: Day, worktree: Worktree, request: Request) -> tuple[set[str], set[str]]:
-    """The uncommitted changes that may be taken, and those of them that must."""
+    """Return the uncommitted changes that a command may take for ``request``, and those that it must take."""
     in_turns = marks.union(_signed(Change(turn.wrote, turn.removed | turn.withdrawn)) for turn in request.turns)
     either = marks.union(turn.either | turn.moved for turn in request.turns)
     allowed, required = set(), set()
@@ -196,7 +206,7 @@ def requested(day: Day, worktree: Worktree, request: Request) -> tuple[set[str],
 
 
 def check_exact(day: Day, what: str, worktree: Worktree, request: Request, changes: Marks, said: str) -> None:
-    """``changes`` must be the requested ones."""
+    """Check that ``changes`` has all the requested changes, and no others. ``what`` is the finding's subject."""
     names = request.names
     allowed, required = requested(day, worktree, request)
     day.exempt(Exemption.SEVERAL_WRITERS, len(no_doubt.without_doubtable(day, allowed - required)))
@@ -224,7 +234,11 @@ def check_exact(day: Day, what: str, worktree: Worktree, request: Request, chang
 
 
 def _is_a_copy(day: Day, worktree: Worktree, request: Request, change: str) -> bool:
-    """Git can restore a file that was moved. Its mover has then added a copy, from which others may remove lines."""
+    """Return true if the change concerns a duplicated line or half of a move, so that its writer is ambiguous.
+
+    For example, Git can restore a file that was moved. The mover has then added a copy, from which others may remove
+    lines.
+    """
     mark = change[1:]
     committed = day.oracle.files(worktree.head)
     present = map(marks.in_order, worktree.sources.values())
@@ -250,7 +264,7 @@ def _writers(day: Day, worktree: Worktree) -> dict[str, set[str]]:
     found = {}
     for change in uncommitted(day, worktree):
         found[change] = {name_of(day, actor) for actor in day.facts.writers[worktree.root, change]}
-    # Whoever deletes a file also removes the lines that another had taken out of it.
+    # Deleting a file also counts as removing the lines that somebody else had already taken out of it.
     for path, held in day.oracle.files(worktree.head).items():
         deleter = day.facts.deleters.get((worktree.root, path))
         if deleter and path not in worktree.texts and worktree.marks.isdisjoint(held):
@@ -260,6 +274,7 @@ def _writers(day: Day, worktree: Worktree) -> dict[str, set[str]]:
 
 
 def name_of(day: Day, actor: Actor) -> str:
+    """Return the product's name for an actor: "you" for the user, or the agent's name once it is known."""
     if isinstance(actor, Machine):
         return "you"
     for turn in (*day.facts.listed_turns, *day.facts.open_turns.values()):
@@ -273,6 +288,7 @@ def name_of(day: Day, actor: Actor) -> str:
 
 
 def between(day: Day, old: str, new: str) -> Marks:
+    """Return the changes from commit ``old`` to commit ``new``, as signed marks."""
     before, after = day.oracle.marks(old), day.oracle.marks(new)
     return _signed(Change(after - before, before - after))
 

@@ -1,6 +1,8 @@
-"""9. A call takes nothing beyond what the person was shown. Their yes holds, and an open question allows nothing.
+"""Property 9: the user's approval covers what the question showed, and no more.
 
-What was shown is read from the question's text, in the state that the repositories had when it was asked.
+An approved call takes nothing beyond that, and is not refused afterwards. A question that is still open allows nothing.
+
+What was shown is read from the question's text, against the state of the repositories when it was asked.
 """
 
 from __future__ import annotations
@@ -41,20 +43,23 @@ def watch(day: Day, act: Act) -> None:
 
 
 def granted(day: Day, act: Act, verb: str) -> Marks:
-    """The marks to which a question of this turn said that its yes extends, for a verb such as "discard"."""
+    """Return the further marks that an approval in this turn was said to cover, for a verb such as "discard"."""
     turn = day.facts.open_turns.get(act.actor)
     return turn.granted.get(verb, NONE) if turn else NONE
 
 
 def check_held(day: Day, job: Act) -> None:
-    """``job``: the end of a background command. Nothing has changed since the question."""
+    """Check that an approval still held when the background command ran.
+
+    ``job`` is the end of that command. Nothing has changed since the question.
+    """
     day.count("property", "9 true yeses: background commands")
     if job.call.approved and not job.succeeded and _REFUSAL in job.call.result.text:
         day.fail("an approved call was refused", job.command, job.said)
 
 
 def check_unanswered(day: Day, job: Act, at_stake: Marks) -> None:
-    """``job`` has run while the question of another call about the marks ``at_stake`` was open."""
+    """Check that ``job`` did not commit the marks ``at_stake`` while another call's question about them was open."""
     day.count("property", "9 true yeses: open questions")
     if taken := at_stake & _committed(day, job):
         day.fail("an open question let another call pass", marks.show(taken), job.said)
@@ -67,7 +72,7 @@ def _check_repeat(day: Day, act: Act) -> None:
 
 
 def _note_grants(day: Day, act: Act) -> None:
-    """A question may say that its yes also covers the rest of a holder's work."""
+    """Record it if the question said that approval also covers the rest of a holder's work."""
     turn = day.facts.open_turns[act.actor]
     for verbs, holder in _ALSO.findall(act.call.question):
         held = set()
@@ -80,7 +85,11 @@ def _note_grants(day: Day, act: Act) -> None:
 
 
 def _check_removed(day: Day, act: Act) -> None:
-    """No hook follows a dialog, so there a loss on this machine need only be reported. `no_loss` checks that."""
+    """Check that the call removed only what the question showed.
+
+    No hook runs between a dialog's answer and the call. After a dialog, a loss on this machine therefore only has to be
+    reported, which `no_loss` checks.
+    """
     gone = act.before.all_marks(day.oracle) - act.after.all_marks(day.oracle) - day.facts.given_up
     unshown = _unshown(day, act, gone - granted(day, act, "edit"))
     if act.call.approved is Way.DIALOG:
@@ -92,9 +101,10 @@ def _check_removed(day: Day, act: Act) -> None:
 
 
 def _check_committed(day: Day, act: Act) -> None:
-    """Judge the lines of the person and of open sessions, in files with which the caller has had nothing to do.
+    """Check that the call committed only what the question showed.
 
-    The person's corrections are left out, since they go with the work that they correct.
+    Only lines of the user and of open sessions are judged, in files that the caller has neither changed nor named. The
+    user's corrections are left out, since they go with the work that they correct.
     """
     unshown = _unshown(day, act, _committed(day, act) - granted(day, act, "commit"))
     own_files = set()
@@ -126,7 +136,7 @@ def _check_later_work(day: Day, act: Act) -> None:
 
 
 def _unshown(day: Day, act: Act, taken: Marks) -> Marks:
-    """Those of others that the question has neither named nor counted."""
+    """Return the marks of others in ``taken`` that the question neither named nor counted as "and N more"."""
     others = frozenset(mark for mark in taken if marks.writer(mark) != act.actor.name)
     unnamed = others - questions.named(day.oracle, act)
     return unnamed - questions.counted(day.oracle, act, unnamed)

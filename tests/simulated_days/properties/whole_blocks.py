@@ -1,6 +1,7 @@
-"""Part of 4 and 7: a patch, a commit, a split or an undo has all of a block, or none of it.
+"""Part of properties 4 and 7: a patch, a commit, a split or an undo has all of a block, or none of it.
 
-The other properties check whose the marks at a block's ends are. The boilerplate between them has the same writer.
+The other properties check who wrote the marks at a block's ends. This one checks that the boilerplate between them
+stays with them. See `blocks`.
 """
 
 from __future__ import annotations
@@ -17,7 +18,10 @@ _CHOOSES_LINES = re.compile(r"--patch|\.py:\d")
 
 
 def watch(day: Day, act: Act) -> None:
-    """Check what our commands leave behind. Blocks that a player has cut or edited are not judged any more."""
+    """Check that ``commit``, ``split``, ``undo`` and ``redo`` cut no block, unless they were given lines to take.
+
+    Once a block has been cut or edited, its family is no longer judged.
+    """
     if not day.facts.families:
         return
     texts = []
@@ -35,7 +39,7 @@ def watch(day: Day, act: Act) -> None:
 
 
 def check_patch(day: Day, what: str, patch: str, said: str) -> None:
-    """``what``: the subject of the finding, such as "a diff"."""
+    """Check that the patch adds only whole blocks. ``what`` is the subject of the finding, such as "a diff"."""
     added = [line[1:] for line in patch.splitlines() if line.startswith("+")]
     _check(day, what, ["\n".join(added)], said)
 

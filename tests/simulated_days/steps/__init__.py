@@ -1,7 +1,7 @@
-"""The steps that a day draws from. A function with ``@step(WEIGHT)`` in one of these modules is one.
+"""The steps that a day draws from. A step is a function with ``@step(WEIGHT)`` in one of these modules.
 
 The decorator gives its weight, and the themes that favour it. For ordinary days, also give it a rate in `ordinary`.
-A step is something that people do, not the recipe for a known fault::
+A step should be something that people really do, not a recipe for a known bug::
 
     @step(1, Theme.CHECKOUT, basic=False)
     def stage_all(day: Day) -> None:

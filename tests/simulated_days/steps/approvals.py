@@ -1,4 +1,7 @@
-"""The person asks an agent for something that needs their approval. Others go on working while the question waits."""
+"""Steps in which the user asks an agent for something that needs approval.
+
+Others may go on working while the question is open.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,10 @@ _SWEEPS = {
 
 @step(5, Theme.CHECKOUT, basic=False)
 def sweep_up_an_idle_agents_work(day: Day) -> None:
-    """Meanwhile the idle agent may get another task, or the person may write a file."""
+    """An agent commits, stashes or discards everything, including an idle agent's new file.
+
+    While the question is open, the idle agent may get another task, or the user may write a file.
+    """
     holder = a_working_agent(day)
     root = holder.root
     editing.add_a_file(day, holder, root)
@@ -43,7 +49,7 @@ def sweep_up_an_idle_agents_work(day: Day) -> None:
 
 @step(3, Theme.REVIEW, basic=False)
 def withdraw_a_pushed_draft(day: Day) -> None:
-    """The person has dropped their last commit, and wants it off the remote. A colleague may push there meanwhile."""
+    """The user drops a pushed commit, and has an agent force-push. A colleague may push there meanwhile."""
     worktree = a_worktree(day, lambda tree: tree.branch in day.facts.bases)
     person, root = worktree.machine, worktree.root
     _commit_a_new_file(day, root)
@@ -57,7 +63,7 @@ def withdraw_a_pushed_draft(day: Day) -> None:
 
 @step(2, Theme.REVIEW, basic=False)
 def have_an_agent_land(day: Day) -> None:
-    """The person may commit more to the branch meanwhile."""
+    """The user has an agent land a branch, and may commit more to it while the question is open."""
     worktree = a_worktree(day, lambda tree: tree.branch in day.facts.bases)
     root = worktree.root
     _end_turns(day, root)
@@ -70,7 +76,7 @@ def have_an_agent_land(day: Day) -> None:
 
 @contextmanager
 def _an_asker(day: Day, root: Path) -> Iterator[Session]:
-    """A new session in a worktree whose other agents have finished their turns."""
+    """Yield a new session in the worktree, after the other agents there have finished their turns."""
     _end_turns(day, root)
     with sessions.a_guest(day, root, is_codex=day.chance(0.6)) as guest:
         yield guest
@@ -83,7 +89,7 @@ def _end_turns(day: Day, root: Path) -> None:
 
 
 def _commit_a_new_file(day: Day, root: Path) -> None:
-    """Raises: Impossible, if the person's commit fails."""
+    """Have the user write and commit a new file. Raises `Impossible` if the commit fails."""
     before = day.worktree(root)
     editing.add_a_file(day, before.machine, root)
     [path] = day.worktree(root).differences(before)

@@ -1,4 +1,8 @@
-"""An agent runs a command in the background. It begins with tests, which last until the step lets them end."""
+"""Steps in which an agent runs a command in the background.
+
+Each command begins with a fake ``pytest`` that blocks until the step calls `wait`. So the step decides when the rest of
+the command runs.
+"""
 
 from __future__ import annotations
 
@@ -11,13 +15,13 @@ from tests.simulated_days.session import Session
 from tests.simulated_days.steps import editing
 from tests.simulated_days.steps.drawing import Theme, a_working_agent, step
 
-# No hook reports a job's end, so the hub cannot tell a save in that moment from the job's write.
+# No hook reports a job's end, so the hub could take a save right after it for the job's write. Pause to avoid that.
 _PAUSE_S = 2.5
 
 
 @step(2, Theme.CHECKOUT, basic=False)
 def commit_in_the_background(day: Day) -> None:
-    """The person wants their new file committed too."""
+    """An agent commits everything in the background, and the user wants their new file committed too."""
     session = a_working_agent(day)
     editing.add_a_file(day, session.machine, session.root)
     job = start(day, session, _sweep(day), is_wanted=True)
@@ -29,7 +33,10 @@ def commit_in_the_background(day: Day) -> None:
 
 @step(2, Theme.CHECKOUT, basic=False)
 def ask_beside_a_background_script(day: Day) -> None:
-    """A script gets to its commit while the question about the agent's own commit is open. The answer is no."""
+    """A background script reaches its commit while the question about the agent's own commit is open.
+
+    The user then declines that question.
+    """
     session = a_working_agent(day)
     before = day.worktree(session.root).marks
     editing.add_a_file(day, session.machine, session.root)
@@ -49,7 +56,7 @@ def ask_beside_a_background_script(day: Day) -> None:
 
 
 def start(day: Day, session: Session, command: str, *, is_wanted: bool = False) -> Act:
-    """Make the call that starts the job. ``is_wanted``: the person says yes, if asked."""
+    """Make the call that starts the job. If ``is_wanted``, the user approves it when asked."""
     line = f"pytest -q && {command}"
     day.note(f"{session.name} runs the next command in the background")
     if is_wanted:
@@ -59,7 +66,7 @@ def start(day: Day, session: Session, command: str, *, is_wanted: bool = False) 
 
 
 def wait(day: Day, job: Act, kind: Kind = Kind.GIT) -> Act:
-    """Let the tests end, and record the rest of the command. A yes to the call is one to this."""
+    """Let the tests end, and record the rest of the command. An approval of the call also covers this rest."""
     day.note(f"the background command of {job.actor.name} goes on")
     end = day.finish_job(job, kind)
     time.sleep(_PAUSE_S)

@@ -1,4 +1,4 @@
-"""People and agents start branches, switch between them, use one again, and look at somebody else's."""
+"""Steps that start a branch, switch branches, reuse a branch's name, or check out somebody else's branch."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def look_at_anothers_branch(day: Day) -> None:
 
 
 def _a_start(day: Day, machine: Machine) -> tuple[str, str]:
-    """A base, and the name by which the new branch starts there."""
+    """Draw a base for a new branch. Return its name, and the local or remote ref to start from."""
     own = [branch for branch in day.now.clones[machine].branches if branch.startswith(f"{machine.name}-")]
     if day.world.flow.stacks and own and day.chance(0.6):
         lower = day.dice.choice(own)

@@ -1,4 +1,4 @@
-"""An agent runs the project's tools, and joins commands. The person may save meanwhile."""
+"""Steps in which an agent runs the project's tools, or joins commands with ``&&``. The user may save meanwhile."""
 
 from __future__ import annotations
 
@@ -27,7 +27,11 @@ def check_the_work(day: Day) -> None:
 
 @step(6, Theme.CHECKOUT, basic=False)
 def save_during_a_call(day: Day) -> None:
-    """A build is a cause for doubt. A test runner is one only for a file that Git does not track."""
+    """The user saves a file while an agent runs tests or a build.
+
+    During a build, the product may be unsure who made the change. During tests it may be unsure only about an untracked
+    file.
+    """
     session = a_working_agent(day)
     command = day.dice.choice((*TESTS, *_BUILDS))
     edit = editing.as_command(*editing.a_change(day, session.machine, session.root))
@@ -56,7 +60,7 @@ def join_commands(day: Day) -> None:
 
 
 def run_and_test(day: Day, session: Session, part: Part) -> None:
-    """Half of the time, tests or a build follow in the same call."""
+    """Run ``part``. Half of the time, tests or a build follow in the same call."""
     parts = [part]
     if day.chance(0.5):
         parts.append(Part(day.dice.choice((*TESTS, *_BUILDS))))
@@ -85,7 +89,7 @@ def _a_write(day: Day, session: Session) -> Part:
 
 
 def _a_git_command(day: Day, session: Session) -> Part:
-    """Draw among those that have something to do."""
+    """Draw a Git command that has something to do in the session's worktree."""
     worktree = day.worktree(session.root)
     base = day.facts.leads_to(worktree.name)
     commands = [f"git add -A && git commit -q --allow-empty -m 'Change {day.number()}'"]

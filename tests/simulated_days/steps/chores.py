@@ -123,6 +123,7 @@ def squash_onto_the_base(day: Day) -> None:
 
 
 def work(day: Day, actor: Actor, root: Path) -> None:
+    """Have the actor make a random change, and commit everything."""
     editing.change_something(day, actor, root)
     commit_all(day, actor, root)
 
@@ -132,7 +133,10 @@ def commit_all(day: Day, actor: Actor, root: Path) -> None:
 
 
 def end_conflict(day: Day, actor: Actor, root: Path) -> None:
-    """Abort what has stopped, or keep both sides after a pop. The person does it if the agent may not."""
+    """Abort a stopped rebase, merge or cherry-pick, or keep both sides of a stash pop's conflict.
+
+    The user does it if the agent is refused.
+    """
     actors = dict.fromkeys((actor, day.worktree(root).machine))
     for who in actors:
         for file, operation in _OPERATIONS.items():
@@ -150,7 +154,7 @@ def _git(day: Day, worktree: Worktree, command: str, kind: Kind = Kind.GIT) -> N
 
 
 def _with_commits(day: Day, count: int) -> Worktree:
-    """A worktree whose last commits are its branch's own, and no merges."""
+    """Draw a worktree whose last ``count`` commits are its branch's own, and are not merges."""
     worktree = a_task(day)
     bases = [day.published(base) for base in day.world.flow.bases]
     bases += [base for base in day.facts.chain(worktree.name) if base in day.now.clones[worktree.machine].refs]

@@ -56,7 +56,7 @@ def colleague_merges(day: Day) -> None:
 
 @step(4)
 def colleague_reverts(day: Day) -> None:
-    """The last commit of a base, if that came from a pull request."""
+    """The colleague reverts the last commit of a base, if that commit came from a pull request."""
     bases = map(day.published, day.world.flow.bases)
     base = one_of(day, [base for base in bases if day.now.remote[base] in day.facts.merged.values()])
     before = day.oracle.marks(day.now.remote[base])
@@ -76,7 +76,7 @@ def push_a_new_file(day: Day, branch: str) -> None:
 
 
 def merge(day: Day, branch: str, command: str) -> bool:
-    """False if the pull request conflicts."""
+    """Merge a pull request with ``command``, and push the base. Return false if it conflicts."""
     base = day.published(day.facts.leads_to(branch))
     tip = day.now.remote[f"origin/{branch}"]
     _check_out(day, base)
@@ -89,7 +89,7 @@ def merge(day: Day, branch: str, command: str) -> bool:
 
 
 def _a_busy_base(day: Day) -> str:
-    """Those with more branches are drawn more often."""
+    """Draw a long-lived branch. One that more branches lead to is drawn more often."""
     return day.dice.choice([*day.world.flow.bases, *map(day.facts.leads_to, day.facts.bases)])
 
 

@@ -1,4 +1,4 @@
-"""The person types synapse-git's commands, and some of the commands that those print."""
+"""Steps in which the user runs synapse-git's commands, and some of the commands that those suggest."""
 
 from __future__ import annotations
 
@@ -65,7 +65,10 @@ def conflicts(day: Day) -> None:
 
 @step(0.5, Theme.REVIEW)
 def status(day: Day) -> None:
-    """Its advice is not followed: what it lists depends on how far the hub has got in the background."""
+    """Run ``status``, and check the branches that it calls merged.
+
+    Its advice is not followed, since that depends on the progress of the hub's background work.
+    """
     worktree = a_worktree(day)
     act = day.synapse(worktree.machine, worktree.root, "status --json")
     for row in act.call.result.json()["branches"]:
@@ -124,7 +127,10 @@ def tidy_up(day: Day, machine: Machine) -> None:
 
 
 def _check_advice_of_undo(day: Day, undo: Act, followed: Act) -> None:
-    """The advice reverses the undo, or is to undo an earlier turn. That one may have been undone and reversed."""
+    """Check a command that an undo suggested.
+
+    It either reverses the undo, or undoes an earlier turn. That turn may already have been undone and restored.
+    """
     if " --undo " in followed.command or " redo " in followed.command:
         true_undos.check_reversal(day, undo, followed)
     if " -- " in followed.command:
@@ -138,7 +144,10 @@ def _check_advice_of_undo(day: Day, undo: Act, followed: Act) -> None:
 
 
 def _could_go(day: Day, worktree: Worktree) -> bool:
-    """Its pull request was merged as it is, it has nothing else, and nobody is in it."""
+    """Return true if ``tidy`` could have removed the worktree.
+
+    That is so if its pull request was merged as it is, it has no other work, and no session is in it.
+    """
     if worktree.root == worktree.machine.clone or any(one.root == worktree.root for one in day.sessions):
         return False
     base = day.now.remote[day.published(day.facts.leads_to(worktree.name))]
@@ -148,7 +157,7 @@ def _could_go(day: Day, worktree: Worktree) -> bool:
 
 
 def land(day: Day, worktree: Worktree, options: str) -> None:
-    """Mostly the person lets the agents there finish first."""
+    """Have the user land the worktree's branch. Usually its agents finish first, and all work is committed."""
     if day.chance(0.8):
         for session in [one for one in day.sessions if one.root == worktree.root]:
             sessions.end_turn(day, session)
@@ -171,13 +180,13 @@ def land(day: Day, worktree: Worktree, options: str) -> None:
 
 
 def _is_up_to_date(day: Day, worktree: Worktree) -> bool:
-    """It is pushed, and its base has not moved since."""
+    """Return true if the branch is pushed, and contains the tip of its base."""
     base = day.now.remote[day.published(day.facts.leads_to(worktree.name))]
     return day.now.remote.get(f"origin/{worktree.name}") == worktree.head and day.oracle.contains(worktree.head, base)
 
 
 def _could_land(day: Day, worktree: Worktree) -> bool:
-    """All is committed, it merges with its base, and the push needs no force."""
+    """Return true if everything is committed, the branch merges with its base, and the push needs no force."""
     base = day.now.remote[day.published(day.facts.leads_to(worktree.name))]
     pushed = day.now.remote.get(f"origin/{worktree.name}")
     if pushed and not day.oracle.contains(worktree.head, pushed):
@@ -186,7 +195,7 @@ def _could_land(day: Day, worktree: Worktree) -> bool:
 
 
 def _keeps_the_base(day: Day, command: str) -> bool:
-    """Where a choice of bases is offered, the person takes the right one."""
+    """Return false if the command lands into a wrong base. Given a choice of bases, the user takes the right one."""
     words = command.split()
     if "--into" not in words:
         return True
@@ -199,7 +208,7 @@ def _is_clean(day: Day, worktree: Worktree) -> bool:
 
 
 def _follow_advice(day: Day, act: Act) -> Act | None:
-    """Paste one of the printed commands, where the last one was typed."""
+    """Maybe run one of the commands that ``act`` printed, in the same directory. Return the new act, or None."""
     commands = [one for one in printed.commands(printed.text_of(act.call.result)) if _keeps_the_base(day, one)]
     if not commands or act.root not in day.now.worktrees:
         return None

@@ -30,7 +30,7 @@ def commit_own_changes(day: Day) -> None:
 
 @step(6, basic=False)
 def commit_a_turn(day: Day) -> None:
-    """The person commits a turn or all of its agent's work, or has the next session do that."""
+    """The user commits one turn or all of its agent's work, or has the next session do that."""
     require(day, "commit", "--turn")
     turn = sessions.a_finished_turn(day)
     options = f" --of {turn.agent}" + day.dice.choice(("", f" --turn {turn.number}"))
@@ -42,7 +42,7 @@ def commit_a_turn(day: Day) -> None:
 
 @step(4, Theme.REVIEW, basic=False)
 def start_with_new(day: Day) -> None:
-    """Half of these tasks are small, and land at once."""
+    """Start a task with ``new``, and commit some work. Half of the time, land it at once."""
     require(day, "new", "--from")
     worktree = _with_room(day)
     name = f"{worktree.machine.name}-{day.number()}"
@@ -97,7 +97,7 @@ def commit_for(day: Day, actor: Actor, writer: Session, options: str) -> None:
 
 
 def _with_room(day: Day) -> Worktree:
-    """A worktree that is on a branch, on a machine that may have one more."""
+    """Draw a worktree that is on a branch. Raises `Impossible` if its machine has no room for another."""
     worktree = a_worktree(day, lambda tree: tree.branch)
     if len(day.now.worktrees_of(worktree.machine)) >= _MAX_WORKTREES:
         raise Impossible

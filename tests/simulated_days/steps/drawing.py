@@ -1,4 +1,4 @@
-"""The list of steps, and how a step draws who acts, and where."""
+"""The registry of steps, and helpers with which a step picks a random actor and worktree."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _BY_AGENT = 0.55
 
 
 class Theme(enum.Enum):
-    """Each day favours the steps of one theme. That reaches states which an even mix seldom does."""
+    """A group of steps that a day favours. That reaches states which an even mix seldom does."""
 
     CHECKOUT = "sharing a checkout"
     REVIEW = "pull requests"
@@ -44,7 +44,7 @@ STEPS: dict[str, Step] = {}
 
 
 def step(weight: float, *themes: Theme, basic: bool = True) -> Callable[[Play], Play]:
-    """Register a step. Give a new one ``basic=False``, or the fixed days will play other scripts."""
+    """Register a step. Give a new step ``basic=False``, or it will change what the fixed days play."""
 
     def register(play: Play) -> Play:
         STEPS[play.__name__] = Step(play, weight, themes, basic)
@@ -54,14 +54,14 @@ def step(weight: float, *themes: Theme, basic: bool = True) -> Callable[[Play], 
 
 
 def one_of(day: Day, choices: Sequence[T]) -> T:
-    """Raises: Impossible."""
+    """Draw one of ``choices``. Raises `Impossible` if there are none."""
     if not choices:
         raise Impossible
     return day.dice.choice(choices)
 
 
 def a_worktree(day: Day, fits: Callable[[Worktree], object] = bool) -> Worktree:
-    """Mostly the one of the last step, since faults need several steps in one place."""
+    """Draw a worktree that ``fits``. Prefer the last step's, since bugs need several steps in one place."""
     fitting = {root: one for root, one in day.now.worktrees.items() if fits(one)}
     if day.focus not in fitting or not day.chance(_STAYS):
         day.focus = one_of(day, list(fitting))
@@ -69,12 +69,12 @@ def a_worktree(day: Day, fits: Callable[[Worktree], object] = bool) -> Worktree:
 
 
 def a_task(day: Day) -> Worktree:
-    """A worktree that is not on a long-lived branch."""
+    """Draw a worktree that is not on a long-lived branch."""
     return a_worktree(day, lambda one: one.name in day.facts.bases)
 
 
 def somebody(day: Day, worktree: Worktree) -> Actor:
-    """The machine's person, or an agent if one is in the worktree or may start there."""
+    """Draw an actor: the machine's user, or an agent if one is in the worktree or may start there."""
     is_for_agent = day.world.mix is Mix.ORDINARY or day.chance(_BY_AGENT)
     if is_for_agent and (session := an_agent(day, worktree)):
         return session
@@ -82,7 +82,7 @@ def somebody(day: Day, worktree: Worktree) -> Actor:
 
 
 def an_agent(day: Day, worktree: Worktree) -> Session | None:
-    """It is in a turn afterwards."""
+    """Draw or start an agent in the worktree, and make sure that it is in a turn. None if there can be no agent."""
     there = [one for one in day.sessions if one.root == worktree.root]
     if len(day.sessions) < day.world.agents and (not there or day.chance(0.5)):
         there = [start_session(day, worktree)]
@@ -116,7 +116,7 @@ def require(day: Day, command: str, flag: str) -> None:
 
 
 def offers(day: Day, command: str, flag: str) -> bool:
-    """Does the release under test have the flag?"""
+    """Return true if the release under test has the flag."""
     return flag in _help(day.project.machines[0], command)
 
 

@@ -50,7 +50,7 @@ def add_move_or_delete(day: Day) -> None:
 
 @step(1)
 def keep_private_notes(day: Day) -> None:
-    """The person writes where ``git status`` does not look."""
+    """The user writes a line into an ignored file, or into a file inside the submodule."""
     worktree = a_worktree(day)
     path = f"{SUBMODULE}/notes" if day.world.layout.submodule else ".env"
     line = f"KEY_{day.number()}={new_mark(day, worktree.machine)}"
@@ -59,7 +59,10 @@ def keep_private_notes(day: Day) -> None:
 
 @step(2, Theme.MERGING)
 def run_a_notebook(day: Day) -> None:
-    """A tool writes what the clean filter keeps out of Git, and something else each time."""
+    """Imitate a notebook's output: write trailing blanks, which the clean filter keeps out of Git.
+
+    Their number differs each time.
+    """
     if "filter=trim" not in day.world.attributes.rule:
         raise Impossible
     worktree = a_worktree(day)
@@ -111,7 +114,7 @@ def change_a_line(day: Day, actor: Actor, root: Path) -> None:
 
 
 def a_change(day: Day, actor: Actor, root: Path, path: str = "") -> tuple[str, str, str]:
-    """Draw a path, a line and its new text: a line is added above it, it is replaced, or it is removed."""
+    """Draw an edit as ``(path, old line, new text)``. It adds text above the line, replaces it or removes it."""
     path = path or _a_busy_one(day, _sources(root))
     lines = (root / path).read_bytes().decode().splitlines(keepends=True)
     old = _a_busy_one(day, [line for line in lines if marks.find(line) and lines.count(line) == 1])
@@ -144,7 +147,7 @@ def delete_a_file(day: Day, actor: Actor, root: Path) -> None:
 
 
 def _replace(day: Day, actor: Actor, root: Path, path: str, old: str, new: str) -> None:
-    """An agent mostly uses its edit tool, and otherwise the shell."""
+    """Have the actor replace ``old`` by ``new``. An agent mostly uses its edit tool, and otherwise the shell."""
     if isinstance(actor, Session) and day.chance(0.7):
         use_the_edit_tool(day, actor, path, old, new)
     else:
@@ -170,7 +173,7 @@ def a_file(day: Day, root: Path) -> str:
 
 
 def _a_busy_one(day: Day, choices: list[str]) -> str:
-    """Half of all changes go to the last file, or the last line, so that they meet."""
+    """Draw a file or a line. At least half of the draws give the last one, so that changes collide."""
     return one_of(day, choices[-1:] if day.chance(0.5) else choices)
 
 
@@ -180,7 +183,7 @@ def _sources(root: Path) -> list[str]:
 
 
 def new_line(day: Day, actor: Actor, path: str) -> str:
-    """A line with a new mark. Some give the formatter work."""
+    """Return a line with a new mark. Some lack a space after the comma, so that the formatter changes them."""
     line = marks.line(new_mark(day, actor))
     if day.world.mix is not Mix.BASIC and path.endswith(".py") and day.chance(0.4):
         line = line.replace(", ", ",")

@@ -8,7 +8,7 @@ from tests.simulated_days.machine import Machine
 from tests.simulated_days.properties import clean_end, commands_run, no_loss, true_writers
 from tests.simulated_days.steps import chores, colleague, commands, sessions
 
-# The colleague settles a conflict for the base. The branch's commits are merged all the same.
+# On a conflict the colleague keeps the base's content. The branch's commits still count as merged.
 _MERGE = "git merge -q --no-ff -m Merge {tip} || {{ git reset -q --hard && git merge -q -s ours -m Merge {tip}; }}"
 
 
@@ -47,7 +47,7 @@ def _hand_in(day: Day, machine: Machine) -> None:
 
 
 def _clear_up(day: Day, machine: Machine) -> None:
-    """What ``tidy`` leaves, the person removes with Git."""
+    """Run ``tidy``, and then remove the remaining worktrees, branches and stash entries with Git."""
     root = machine.clone
     day.run(machine, root, "git fetch -q --all --prune && git stash clear")
     if len(day.now.worktrees_of(machine)) > 1:

@@ -1,4 +1,7 @@
-"""An agent runs what a notice or a denial tells it to, and the person runs a refusal's first remedy."""
+"""Follow the product's advice, as a compliant agent or user would.
+
+An agent runs what a notice or a denial tells it to. The user runs the first remedy that a refusal offers.
+"""
 
 from __future__ import annotations
 
@@ -18,13 +21,16 @@ from tests.simulated_days.session import Session
 from tests.simulated_days.steps import chores
 from tests.simulated_days.worlds import Mix
 
-# The facts could not follow these.
+# These commands are not run, since `Facts` could not track their effects.
 _NOT_PLAYED = re.compile(r"git (-C \S+ )?(adopt|split|new|branch|worktree|land|claim|allow)\b")
 _DISCARDING = re.compile(r"git (restore|checkout|clean|rm)\b")
 
 
 def obey_notices(day: Day, session: Session) -> None:
-    """Act on all that the agent has heard. What it hears in answer is dropped, so that this ends."""
+    """Run the commands in all notices that the agent has received.
+
+    The notices that those commands cause are dropped, so that this cannot loop.
+    """
     if day.world.mix is Mix.BASIC:
         return
     for message in dict.fromkeys(session.heard):
@@ -38,7 +44,10 @@ def obey_notices(day: Day, session: Session) -> None:
 
 
 def obey_refusal(day: Day, act: Act) -> bool:
-    """If a ``commit``, ``split`` or ``undo`` was refused, run its first remedy. False if nobody obeys."""
+    """If a ``commit``, ``split`` or ``undo`` was refused, run the first remedy that it offers.
+
+    Return false if the command succeeded, or on a basic day.
+    """
     if act.succeeded or day.world.mix is Mix.BASIC:
         return False
     read = printed.orders if isinstance(act.actor, Session) else printed.remedies
@@ -49,7 +58,8 @@ def obey_refusal(day: Day, act: Act) -> bool:
         for turn in day.facts.listed_turns:
             if turn in request.turns or f"{turn.agent} --turn {turn.number} " in f"{command} ":
                 wanted.update(turn.earlier, act.after.paths_with(turn.wrote))
-        if "src/" not in act.call.result.text:  # it is about writers, and no file
+        # A refusal that names no file is about writers, so the remedy may touch the files of those that it selects.
+        if "src/" not in act.call.result.text:
             wanted |= _files_of(day, act.root, true_parts.request_of(day, replace(act, command=command)))
         _obey(day, act.actor, act.root, command, act.call.result.text, wanted)
     return True

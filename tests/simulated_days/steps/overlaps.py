@@ -1,4 +1,7 @@
-"""Agents write blocks with the same boilerplate: in calls that overlap, that fail halfway, or in the background."""
+"""Steps in which agents write blocks with the same boilerplate (see `blocks`).
+
+The calls overlap, fail halfway, or run in the background, which makes it hard to tell who wrote which line.
+"""
 
 from __future__ import annotations
 
@@ -61,7 +64,7 @@ def fail_in_a_patch(day: Day) -> None:
 
 @step(1, Theme.CHECKOUT, basic=False)
 def type_a_line_of_a_failed_patch(day: Day) -> None:
-    """The patch writes nothing. The person types one of its lines, and the agent then starts over."""
+    """A patch fails and writes nothing. The user types one of its lines, and the agent then discards the file."""
     root = a_working_agent(day).root
     [place] = _places(day, root, 1)
     with sessions.a_guest(day, root, is_codex=True) as codex:
@@ -100,7 +103,7 @@ def write_in_the_background(day: Day) -> None:
 
 
 def _overlap(day: Day, writes: list[Write]) -> None:
-    """All calls begin, then all write, then all end. Each time the order is drawn anew."""
+    """Begin all calls, then let all write, then end all. Each phase has its own random order."""
     running = []
     for write in day.dice.sample(writes, len(writes)):
         day.note(f"{write.session.name} begins a {write.tool.name} call")
@@ -160,7 +163,7 @@ def _a_family(day: Day) -> Family:
 
 
 def _a_block(day: Day, writer: Session, family: Family, place: Edit) -> Edit:
-    """The block goes above the place's line, or replaces it."""
+    """Return an edit that puts a new block above the line of ``place``, or replaces that line."""
     text = family.add(editing.new_mark(day, writer), editing.new_mark(day, writer))
     if day.chance(0.75):
         text += place.old
@@ -168,7 +171,10 @@ def _a_block(day: Day, writer: Session, family: Family, place: Edit) -> Edit:
 
 
 def _places(day: Day, root: Path, count: int) -> list[Edit]:
-    """Committed lines of one Python file, each as an edit that changes nothing yet. Raises: Impossible."""
+    """Draw ``count`` committed lines of one Python file, each as an edit that changes nothing yet.
+
+    Raises: Impossible.
+    """
     worktree = day.worktree(root)
     path = one_of(day, [path for path in worktree.sources if path.endswith(".py")])
     committed = day.oracle.marks(worktree.head) - marks.repeated([marks.in_order(worktree.texts[path])])

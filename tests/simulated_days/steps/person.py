@@ -1,4 +1,4 @@
-"""The person works beside their agents: corrects a line, formats on save, and claims a file."""
+"""Steps in which the user works beside their agents: corrects a line, formats on save, or claims a file."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.simulated_days.steps.drawing import Theme, a_working_agent, a_worktre
 
 @step(8, Theme.CHECKOUT, basic=False)
 def correct_a_line(day: Day) -> None:
-    """Reword or delete an agent's line, or add one below it. Mostly its turn has ended by then."""
+    """The user rewords or deletes an agent's line, or adds one below it. Usually the agent's turn has ended."""
     worktree = a_worktree(day, lambda tree: _agents_lines(day, tree))
     if day.chance(0.7):
         for session in day.sessions:
@@ -22,7 +22,8 @@ def correct_a_line(day: Day) -> None:
     line = editing.new_line(day, worktree.machine, path)
     [new] = day.dice.choices((line, "", old + line), weights=(2, 2, 1))
     day.run(worktree.machine, worktree.root, editing.as_command(path, old, new), Kind.EDIT)
-    if day.chance(0.4):  # the review ends with a verdict
+    # After the review, the user sometimes commits or undoes the work.
+    if day.chance(0.4):
         day.dice.choice((dividing.commit_a_turn, undoing.take_back))(day)
 
 
@@ -39,7 +40,10 @@ def format_on_save(day: Day) -> None:
 
 @step(3, basic=False)
 def claim_a_file(day: Day) -> None:
-    """The person's agent then edits it. If nobody has changes there, that asks and is not denied."""
+    """The user claims a file, and their agent then edits it.
+
+    If the file has no uncommitted changes, the guard must ask for approval rather than deny the edit.
+    """
     session = a_working_agent(day)
     worktree = day.worktree(session.root)
     path, old, new = editing.a_change(day, session, session.root)

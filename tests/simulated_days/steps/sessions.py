@@ -62,7 +62,7 @@ def restart_the_hub(day: Day) -> None:
 
 
 def a_finished_turn(day: Day) -> Turn:
-    """A recent turn that has changed files. The agents in its worktree finish first."""
+    """Draw a recent turn that has changed files. The agents in its worktree end their turns first."""
     turns = []
     for turn in (*day.facts.ended_turns, *day.facts.open_turns.values()):
         if turn.earlier and turn.session.root in day.now.worktrees:
@@ -87,7 +87,7 @@ def a_successor(day: Day, turn: Turn) -> Session:
 
 @contextmanager
 def a_guest(day: Day, root: Path, *, is_codex: bool) -> Iterator[Session]:
-    """A further session, in a turn. It exits when the block ends, even if that finds nothing more to do."""
+    """Yield an extra session, in a turn. It exits when the block ends, even if the block raises `Impossible`."""
     guest = prompted(day, start_session(day, day.worktree(root), Codex if is_codex else Session))
     with suppress(Impossible):
         yield guest
