@@ -151,6 +151,9 @@ class Loss:
 @dataclass
 class Facts:
     """Everything that the simulation has recorded about the day so far.
+
+    A *change* is a mark with a sign: ``+`` for an added line, and ``-`` for a removed one.
+
     ``bases``: what each branch or detached worktree was started from, by its name.
     ``written_in``: the path under which each mark was first seen.
     ``given_up``: marks that somebody removed on purpose, although a commit or stash entry may still have them.
