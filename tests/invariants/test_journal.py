@@ -28,7 +28,7 @@ from tests.invariants.failing_store import FailingStore, wait_until_granting
 
 @pytest.fixture(params=["sqlite", "postgres"])
 def engine(request: pytest.FixtureRequest) -> str:
-    """Where the journal is: the address of a database, '' for a file."""
+    """The address of the journal's PostgreSQL database, or '' for a SQLite file."""
     return request.getfixturevalue("database") if request.param == "postgres" else ""
 
 
