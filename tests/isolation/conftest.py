@@ -1,4 +1,4 @@
-"""A recorded repository whose private copies lie in the test's own directory."""
+"""A repository with an edit history, whose private copies for `alone` are kept in the test's own directory."""
 
 import json
 
@@ -9,7 +9,7 @@ from tests.changes.recorded import Recorded, numbered
 
 class Project(Recorded):
     def alone(self, line, *options, **given):
-        """The JSON answer for a shell line, with its output as ``out``."""
+        """Run a shell line with `alone`. Return the JSON answer, with the line's output added as ``out``."""
         output = self.root.parent / "output"
         words = ("alone", "--json", *options, "--", "sh", "-c", f"exec >{output} 2>&1; {line}")
         ended = self.box.synapse(*words, **given)
@@ -19,6 +19,7 @@ class Project(Recorded):
         return answer | {"out": output.read_text()}
 
     def seen(self, line, *options, **given):
+        """Run a shell line with `alone`, check that it succeeds, and return its output."""
         answer = self.alone(line, *options, **given)
         assert not answer["status"], answer["out"]
         return answer["out"]

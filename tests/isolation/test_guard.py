@@ -1,4 +1,4 @@
-"""The guard judges the command of `alone` as one that runs in the copy."""
+"""The guard judges a command under `alone` as running in the private copy, not in the original checkout."""
 
 import pytest
 
@@ -25,7 +25,7 @@ IN_THE_ORIGINAL = [
 
 @pytest.fixture
 def one(box, repo):
-    """claude-1, beside claude-2 with work in src/b.py."""
+    """The agent claude-1. A second agent, claude-2, has uncommitted work in src/b.py."""
     box.done("synapse-git", "agents", "install", "claude")
     first = SimulatedAgent(box, repo, "s1")
     first.write("src/a.py")
@@ -33,12 +33,12 @@ def one(box, repo):
     return first
 
 
-def test_only_what_reaches_the_original_is_refused(one, repo):
+def test_only_commands_that_change_the_original_checkout_are_refused(one, repo):
     assert [line for line in IN_THE_COPY if one.dry_run(line).reason] == []
     assert [line for line in IN_THE_ORIGINAL if not one.dry_run(line.format(root=repo)).refusal] == []
 
 
-def test_a_save_during_the_command_stays_the_persons(one, box):
+def test_a_save_during_alone_belongs_to_the_user_unless_the_command_names_the_file(one, box):
     one.call("Bash", {"command": "synapse-git alone -- ./generate"}, lambda: box.write("docs/r.md", "by hand\n"))
     assert "+by hand" in box.done("synapse-git", "diff", "you")
 

@@ -7,6 +7,7 @@ REBASE = "synapse-git land --rebase origin/main"
 
 
 def upstream(project, script):
+    """Commit the script's changes in the remote, and fetch them."""
     project.sh(f"(cd ../up; {script}; git add -A; git commit -qm theirs); git fetch -q")
 
 
@@ -15,15 +16,18 @@ def commit(project, root, script, subject="mine"):
 
 
 def change(line, word):
+    """Return a shell command that replaces line number ``line`` of the file ``n`` with ``word``."""
     return f"sed '{line}s/.*/{word}/' n >new; mv new n"
 
 
 def conflict(project, root):
+    """Commit conflicting changes of one line in ``root`` and in the remote."""
     commit(project, root, change(10, "mine"))
     upstream(project, change(10, "theirs"))
 
 
 def working(project, root):
+    """Start an agent in ``root``, and begin a turn."""
     agent = SimulatedAgent.started(project.box, root, route=OwnProcess)
     agent.event("UserPromptSubmit", prompt="work")
     return agent

@@ -3,7 +3,8 @@
 import json
 import sys
 
-# Keeps its pull requests in a file, and accepts only flags that the real programs document.
+# A stand-in for `gh` or `glab`. It keeps its pull requests in a file, and accepts only flags that the real programs
+# document.
 _FORGE = """#!{python}
 import argparse, json, os, pathlib, sys
 is_gh = sys.argv[0].endswith("/gh")
@@ -40,13 +41,14 @@ class Remote:
         self._requests = project.root.parent / "requests.json"
         project.sh(f"git clone -q --bare . {self.root}; git remote add origin {self.root}; git fetch -q")
         project.sh("git branch -qu origin/main; git remote set-head origin main")
-        # These hide the machine's own.
+        # Failing stubs hide any real `gh` and `glab` on this machine.
         self._programs.mkdir()
         for name in ("gh", "glab"):
             self._program(name, "#!/bin/sh\necho no known host >&2; exit 1\n")
         self.env = {"PATH": f"{project.box.env['PATH'].replace(':', f':{self._programs}:', 1)}"}
 
     def forge(self, name):
+        """Install the working stand-in for ``name``, which is "gh" or "glab"."""
         self._program(name, _FORGE.format(python=sys.executable, store=str(self._requests)))
 
     def _program(self, name, text):
@@ -54,6 +56,7 @@ class Remote:
         (self._programs / name).chmod(0o755)
 
     def requests(self):
+        """Return the pull requests that the stand-in has created."""
         return json.loads(self._requests.read_text()) if self._requests.exists() else []
 
     def colleague(self, script, branch="main"):
@@ -71,5 +74,5 @@ class Remote:
         return dict(row.split() for row in rows)
 
     def land(self, *arguments, env=None, **given):
-        """The JSON of the only branch."""
+        """Run `land --pr` for a single branch, and return that branch's JSON result."""
         return self._project.outcome("--pr", *arguments, env=self.env | (env or {}), **given)

@@ -1,4 +1,4 @@
-"""What becomes of a pushed branch once its base moves on, or the forge merges and deletes it."""
+"""What happens to a pushed branch when its base moves on, or when the forge merges and deletes it."""
 
 import pytest
 
@@ -29,6 +29,7 @@ def move_main(project, remote, script="echo '- theirs' >>CHANGELOG.md"):
 
 
 def needs(project):
+    """Return the items that `status` lists as needing the user's attention."""
     return project.box.synapse("status", "--json", cwd=project.root).json()["needs_you"]
 
 
@@ -61,7 +62,7 @@ def agent_in(project):
 
 
 @pytest.mark.parametrize("push", PUSHES)
-def test_a_changelog_conflict_needs_you_until_the_printed_command_has_run(project, remote, cart, push):
+def test_status_lists_a_changelog_conflict_until_the_advised_command_has_run(project, remote, cart, push):
     project.sh(PUSHES[push], cart)
     assert needs(project) == []
     move_main(project, remote)
@@ -72,27 +73,27 @@ def test_a_changelog_conflict_needs_you_until_the_printed_command_has_run(projec
     assert needs(project) == []
 
 
-def test_the_item_counts_unpushed_commits_and_replaces_the_predicted_conflict(project, remote, cart):
+def test_the_status_item_counts_unpushed_commits_and_replaces_the_predicted_conflict(project, remote, cart):
     project.sh("git config synapse.land.by pr; git push -qu origin cart; git commit -q --allow-empty -m more", cart)
     move_main(project, remote)
     (item,) = needs(project)
     assert item["text"].endswith("It has 1 unpushed commit")
 
 
-def test_a_branch_without_a_worktree_needs_you_too(project, remote, cart):
+def test_status_lists_a_conflicting_branch_without_a_worktree(project, remote, cart):
     project.sh(f"git push -qu origin cart; git worktree remove {cart}")
     move_main(project, remote)
     assert [item["advice"] for item in needs(project)] == ["Update and push it: synapse-git land --pr cart"]
 
 
-def test_a_failed_update_is_the_only_item(project, remote, cart):
+def test_a_failed_update_replaces_the_conflict_in_status(project, remote, cart):
     project.sh("echo mine >shared.txt; git commit -qam shared; git push -qu origin cart", cart)
     move_main(project, remote, "echo theirs >shared.txt")
     assert land_all(project, remote)["cart"]["reason"] == "conflict"
     assert [item["kind"] for item in needs(project)] == ["failed_landing"]
 
 
-def test_unpushed_merged_and_copied_branches_need_nobody(project, remote, cart):
+def test_status_does_not_list_unpushed_merged_or_copied_branches_as_conflicting(project, remote, cart):
     project.branch("unpushed", "echo '- unpushed' >>CHANGELOG.md")
     project.sh("git push -qu origin cart")
     remote.colleague("git switch -qc theirs; echo '- x' >>CHANGELOG.md; git commit -qam x; git push -qu origin theirs")
@@ -102,7 +103,7 @@ def test_unpushed_merged_and_copied_branches_need_nobody(project, remote, cart):
     assert [item["text"] for item in needs(project) if "is pushed" in item["text"]] == []
 
 
-def test_a_stacked_branch_is_merged_with_its_chosen_base(project, remote, cart):
+def test_a_stacked_branch_is_checked_against_its_chosen_base(project, remote, cart):
     project.sh("git push -qu origin cart; git worktree add -q ../upper -b upper cart")
     project.sh("echo >upper.txt; git add .; git commit -qm upper", cart.with_name("upper"))
     assert remote.land("upper", "--into", "cart")["status"] == "pushed"
@@ -118,7 +119,7 @@ def test_a_branch_on_a_colleagues_branch_is_not_updated_from_main(project, remot
     assert land_all(project, remote)["cart"]["status"] == "skipped"
 
 
-def test_the_item_ends_when_land_finds_that_main_has_the_branch(project, remote, cart):
+def test_the_status_item_disappears_when_land_finds_the_branch_already_merged(project, remote, cart):
     project.sh("git push -qu origin cart")
     move_main(project, remote, "printf -- '- theirs\\n- cart\\n' >>CHANGELOG.md")
     assert land_all(project, remote)["cart"]["status"] == "already"
@@ -144,7 +145,7 @@ def test_all_updates_only_the_pushed_branches_that_git_cannot_merge(project, rem
     assert {"- cart", "- theirs"} <= set(remote.sh("git show cart:CHANGELOG.md").split("\n"))
 
 
-def test_all_leaves_a_branch_to_its_agent_until_the_turn_ends(project, remote, agent_in, cart):
+def test_all_skips_a_branch_until_its_agents_turn_ends(project, remote, agent_in, cart):
     project.sh("git push -qu origin cart")
     move_main(project, remote)
     agent = agent_in(cart)
@@ -159,7 +160,7 @@ MORE = "echo more >>more.txt; git add more.txt; git commit -qm more"
 
 
 @pytest.mark.parametrize("merge", [SQUASH, "git merge -q --no-ff --no-edit origin/cart", "git merge -q origin/cart"])
-def test_an_agent_hears_that_its_branch_is_merged(project, remote, agent_in, cart, merge):
+def test_an_agent_is_warned_when_it_pushes_to_a_merged_branch(project, remote, agent_in, cart, merge):
     agent = agent_in(cart)
     assert "pull request" not in agent.run("git push -qu origin cart").told
     assert "pull request" not in agent.run(f"{MORE}; git push -q").told
@@ -170,7 +171,7 @@ def test_an_agent_hears_that_its_branch_is_merged(project, remote, agent_in, car
 
 @pytest.mark.parametrize("fetch", ["true", "git fetch -q --prune"])
 @pytest.mark.parametrize("push", ["git push -qu origin cart", "git push -q origin cart"])
-def test_an_agent_hears_that_its_pushed_branch_is_gone(project, remote, agent_in, cart, push, fetch):
+def test_an_agent_is_warned_when_its_push_recreates_a_deleted_branch(project, remote, agent_in, cart, push, fetch):
     agent = agent_in(cart)
     agent.run(push)
     remote.colleague(SQUASH)
@@ -188,7 +189,7 @@ def test_an_agent_hears_that_its_pushed_branch_is_gone(project, remote, agent_in
         f"{MORE}; git push -q --dry-run origin fresh",
     ],
 )
-def test_a_branch_that_was_pushed_empty_or_in_vain_is_not_called_merged(project, remote, agent_in, first_push):
+def test_a_branch_pushed_empty_or_as_a_dry_run_is_not_reported_as_merged(project, remote, agent_in, first_push):
     project.sh("git worktree add -q ../fresh")
     agent = agent_in(project.root.with_name("fresh"))
     agent.run(first_push)
@@ -228,7 +229,7 @@ def test_tidy_prunes_a_deleted_branch_and_conflicts_names_it_as_left_out(project
     assert conflicts(project, "--refs", "refs/heads").code == 1
 
 
-def test_a_gone_branch_is_compared_while_somebody_works_on_it(project, remote, agent_in, cart):
+def test_a_branch_deleted_on_the_remote_is_compared_while_somebody_works_on_it(project, remote, agent_in, cart):
     merge_with_a_suggestion(project, remote)
     project.sh("git fetch -q --prune; echo >../cart/draft.txt")
     assert conflicts(project).code == 1 and needs(project)
@@ -277,14 +278,14 @@ def test_tidy_keeps_the_ref_of_a_branch_that_is_pushed_to_a_fork(project, remote
     assert project.at("origin/cart") == project.at("cart")
 
 
-def test_tidy_prunes_nothing_if_the_remote_is_out_of_reach(project, remote, cart):
+def test_tidy_prunes_nothing_if_the_remote_is_unreachable(project, remote, cart):
     project.sh("git push -qu origin cart", cart)
     remote.root.rename(remote.root.with_name("moved.git"))
     assert "could not prune" in project.box.synapse("tidy", cwd=project.root).text
     assert project.at("origin/cart") == project.at("cart")
 
 
-def test_a_merge_queues_branch_is_compared_only_by_name(project, remote, cart):
+def test_a_merge_queues_branch_is_compared_only_on_request(project, remote, cart):
     queue = "gh-readonly-queue/main/pr-1-abc"
     project.sh("echo mine >shared.txt", cart)
     move_main(

@@ -1,4 +1,4 @@
-"""Landing among coding agents: who may land, and who is told what."""
+"""`land` with coding agents: when a landing needs the user's approval, and which agents are notified."""
 
 from contextlib import contextmanager
 
@@ -27,7 +27,7 @@ def session(project, root):
     agent.exit()
 
 
-def test_a_failure_goes_to_the_worktree_s_agent_and_into_status(project):
+def test_a_failure_is_reported_to_the_worktrees_agent_and_in_status(project):
     one = project.branch("one")
     project.tests("test ! -e one.txt || { echo one.txt breaks the build; exit 1; }")
     with session(project, one) as agent:
@@ -39,7 +39,7 @@ def test_a_failure_goes_to_the_worktree_s_agent_and_into_status(project):
     assert "did not land" not in project.box.synapse("status", cwd=project.root).text
 
 
-def test_an_agent_s_uncommitted_work_is_named_on_either_side(project):
+def test_an_agents_uncommitted_work_is_named_on_the_branch_and_on_main(project):
     one = project.branch("one", "echo one >>src/a.py")
     with session(project, one) as there, session(project, project.root) as here:
         there.append("new.py", "new")
@@ -50,7 +50,8 @@ def test_an_agent_s_uncommitted_work_is_named_on_either_side(project):
 
 
 @pytest.mark.parametrize("option", variants(["", "--merge", "--squash"], short=[""]))
-def test_an_allowed_agent_lands_without_a_refusal_or_a_loss_and_the_agent_on_main_is_told(project, option):
+def test_an_allowed_agent_lands_and_the_agent_on_main_is_notified(project, option):
+    """The guard refuses nothing, and reports no lost work."""
     one = project.branch("one")
     project.commit("echo m >m.txt")
     project.sh("git config synapse.land.agents allow")
@@ -73,7 +74,7 @@ def test_an_allowed_agent_lands_without_a_refusal_or_a_loss_and_the_agent_on_mai
 
 
 @pytest.mark.parametrize("line", ["synapse-git land", "synapse-git land --pr", "sh ship.sh"])
-def test_inherited_commits_need_one_yes(project, remote, line):
+def test_landing_inherited_commits_needs_one_approval(project, remote, line):
     project.branch("feature", "echo 'synapse-git land' >ship.sh")
     project.sh("git worktree add -q ../typo -b typo feature")
     project.tests("true")
@@ -85,7 +86,7 @@ def test_inherited_commits_need_one_yes(project, remote, line):
         assert agent.run(line).status == 0
 
 
-def test_pushed_commits_of_another_branch_need_no_yes_for_a_pull_request(project, remote):
+def test_pushed_commits_of_another_branch_need_no_approval_for_a_pull_request(project, remote):
     project.branch("feature")
     project.sh("git push -q origin feature; git worktree add -q ../typo -b typo feature")
     project.tests("true")
@@ -95,7 +96,7 @@ def test_pushed_commits_of_another_branch_need_no_yes_for_a_pull_request(project
         assert agent.run("synapse-git land --pr").status == 0
 
 
-def test_a_commit_that_its_branch_has_dropped_needs_a_yes_unless_the_session_made_it(project):
+def test_a_commit_dropped_from_its_branch_needs_approval_unless_the_session_made_it(project):
     project.tests("true")
     root = project.branch("feature")
     project.commit("echo m >m.txt")
@@ -134,7 +135,7 @@ def test_a_submodule_runs_the_test_command_of_its_superproject_where_that_works(
         assert (lib / "broken").exists()
 
 
-def test_commits_of_the_local_main_need_a_yes_only_on_their_way_into_a_release(project, remote):
+def test_unpushed_commits_of_main_need_approval_only_for_a_release_branch(project, remote):
     project.sh("git push -q origin main:1.x")
     project.commit("echo m >m.txt")
     with session(project, project.branch("fix")) as agent:
@@ -170,7 +171,7 @@ def test_a_submodule_lands_by_its_own_settings_from_a_worktree_in_its_git_dir(pr
     assert "long-lived" in project.outcome("fix", "--dry-run", cwd=lib)["detail"]
 
 
-def test_an_agent_lands_from_a_script_only_after_a_yes(project):
+def test_an_agent_lands_from_a_script_only_after_approval(project):
     one = project.branch("one", "echo 'synapse-git land' >ship.sh")
     before = project.at("main")
     with session(project, one) as agent:
@@ -183,7 +184,7 @@ def test_an_agent_lands_from_a_script_only_after_a_yes(project):
     assert project.at("main") == project.at("one")
 
 
-def test_the_guard_asks_before_an_agent_lands_and_one_yes_is_enough(project):
+def test_an_untested_landing_by_an_agent_needs_one_approval(project):
     one = project.branch("one")
     with session(project, one) as agent:
         assert "no test command is set" in agent.run("git synapse land", check=False).refusal
@@ -198,7 +199,7 @@ def test_the_guard_asks_before_an_agent_lands_and_one_yes_is_enough(project):
         ["synapse-git land", "sh ship.sh", "cd ../repo && synapse-git land $(cat ../name)"], short=["synapse-git land"]
     ),
 )
-def test_an_agent_lands_its_own_tested_branch_without_a_yes(project, line):
+def test_an_agent_lands_its_own_tested_branch_without_approval(project, line):
     one = project.branch("one", "echo 'synapse-git land' >ship.sh; echo one >../name")
     project.tests("true")
     with session(project, one) as agent:
@@ -207,7 +208,7 @@ def test_an_agent_lands_its_own_tested_branch_without_a_yes(project, line):
     assert "new.py" in project.files()
 
 
-def test_any_other_landing_of_an_agent_needs_a_yes(project):
+def test_an_agent_needs_approval_to_land_other_work_or_onto_another_base(project):
     one, two = project.branch("one", "echo 'synapse-git land $1' >ship.sh"), project.branch("two")
     project.sh("git branch release")
     project.tests("true")
@@ -229,7 +230,7 @@ def test_any_other_landing_of_an_agent_needs_a_yes(project):
 
 
 @pytest.mark.parametrize("is_tracked", [False, True])
-def test_who_wants_to_be_asked_is_asked_about_a_merge_by_hand_too(project, is_tracked):
+def test_the_ask_setting_also_applies_to_merges_with_plain_git(project, is_tracked):
     if is_tracked:
         (project.root / ".synapse.toml").write_text('[land]\nagents = "ask"\n')
         project.commit("true")
@@ -246,7 +247,8 @@ def test_who_wants_to_be_asked_is_asked_about_a_merge_by_hand_too(project, is_tr
     agent.exit()
 
 
-def test_an_agent_is_advised_of_pull_requests_opens_its_own_unasked_and_reads_a_plain_failure(project, remote):
+def test_an_agent_lands_by_pull_request_without_approval(project, remote):
+    """The agent is advised of `land --pr` at its start, and is notified in plain text if the tests fail."""
     project.sh("git config synapse.land.by pr; git config synapse.land.agents ask; git worktree add -q --detach ../one")
     project.tests("test ! -e bad.py")
     project.box.env["PATH"], usual = remote.env["PATH"], project.box.env["PATH"]
@@ -278,7 +280,7 @@ def test_an_agent_tidies_up_without_a_loss_and_leaves_another_agent_s_worktree(p
     assert (done.exists(), used.exists()) == (False, True)
 
 
-def test_the_guard_reads_tidy_as_the_removal_of_the_merged_worktrees(project):
+def test_the_guard_treats_tidy_as_the_removal_of_the_merged_worktrees(project):
     done = project.branch("done")
     project.branch("open")
     project.sh("git merge -q done")

@@ -1,4 +1,7 @@
-"""A landing beneath uncommitted work: what merges, what is refused, and what a failure or a kill leaves."""
+"""Landing on a branch whose checkout has uncommitted changes in the same files.
+
+The tests cover what is merged, what is refused, and what remains after a failure or a kill.
+"""
 
 import sys
 
@@ -58,7 +61,7 @@ def _hooks(account):
 
 @pytest.fixture
 def agent(project):
-    """It has edited the middle of a file whose first line the branch `one` changes."""
+    """An agent that has edited the middle of a file whose first line the branch `one` changes."""
     project.commit("seq 9 >n; echo old >clean; echo old >gone; echo old >place")
     project.branch(
         "one", "(echo landed; seq 2 9) >n; echo new >clean; echo new >added; rm gone place; mkdir place; echo >place/x"
@@ -71,6 +74,7 @@ def agent(project):
 
 
 def land_with(project, step, command, watched=""):
+    """Run `land one`, and run ``command`` right after ``step``. The watchdog runs only if ``watched`` is set."""
     return project.box.run(sys.executable, "-c", INTERRUPTED, *STEPS[step], command, watched, cwd=project.root)
 
 
@@ -88,7 +92,8 @@ def changes_by_writer(project):
     return found
 
 
-def test_the_lines_keep_their_writer_who_is_told_and_can_be_undone(project, agent):
+def test_uncommitted_lines_keep_their_writer_after_a_landing(project, agent):
+    """The agent is notified of the landing, and its lines can still be undone."""
     project.sh("synapse-git install --strict")
     project.sh("printf '#!/bin/sh\\ntouch ../merged' >.git/hooks/post-merge; chmod +x .git/hooks/post-merge")
     assert project.outcome("one")["status"] == "landed"
@@ -102,7 +107,7 @@ def test_the_lines_keep_their_writer_who_is_told_and_can_be_undone(project, agen
 
 
 @pytest.mark.parametrize("step", variants([*STEPS], short=["index"]))
-def test_after_a_power_cut_the_next_command_finishes_it_or_takes_it_back(project, agent, step):
+def test_after_a_crash_the_next_command_finishes_or_rolls_back_the_landing(project, agent, step):
     assert land_with(project, step, "kill -9 $PPID").code == -9
     assert "mine" in lines(project)
     agent.run("true")
@@ -122,7 +127,7 @@ def test_the_branch_is_unlocked_if_git_was_killed_too(project, agent, watched, n
     agent.run("git commit -qam mine")
 
 
-def test_the_watchdog_takes_a_killed_landing_back_and_keeps_a_later_save(project, agent):
+def test_the_watchdog_rolls_back_a_killed_landing_and_keeps_a_later_save(project, agent):
     land_with(project, "replaced", "echo saved >>n; kill -9 $PPID", watched="yes")
     until(lambda: not (project.root / ".git/synapse/beneath/journal").exists())
     assert changes_by_writer(project) == {agent.name: ["-6", "+mine"], "you": ["+saved"]}
@@ -130,14 +135,14 @@ def test_the_watchdog_takes_a_killed_landing_back_and_keeps_a_later_save(project
 
 
 @pytest.mark.parametrize("step", variants(["prepared", "journal", "index"], short=["journal"]))
-def test_a_save_during_the_move_stays_the_persons(project, agent, step):
+def test_a_save_during_the_landing_belongs_to_the_user(project, agent, step):
     ended = land_with(project, step, "echo saved >>n")
     assert ended.code == 0, ended.text
     assert lines(project) == [*MERGED, "saved"]
     assert changes_by_writer(project) == {agent.name: ["-6", "+mine"], "you": ["+saved"]}
 
 
-def test_a_stale_write_is_reported_until_the_printed_command_has_mended_it(project, agent):
+def test_a_stale_write_is_reported_until_the_advised_command_has_fixed_it(project, agent):
     stale = (project.root / "n").read_text()
     project.land("one")
     told = agent.write("n", stale + "more\n").told
@@ -198,7 +203,7 @@ def test_only_plainly_edited_text_is_merged(project):
     assert found.keys() == refused | {"untracked", "ignored"}
 
 
-def test_nobody_is_asked_about_a_landing_that_must_fail(project, agent):
+def test_no_approval_is_requested_for_a_landing_that_must_fail(project, agent):
     project.branch("clash", "seq 5 >n")
     project.branch("rival", "echo rival >src/a.py")
     project.sh("echo main >src/a.py; git commit -qm main src/a.py")

@@ -1,13 +1,13 @@
-"""Which branch is main, what `--all` and `--dry-run` make of the checkouts, and submodules."""
+"""`land` with different checkouts: finding the main branch, `--all`, `--dry-run`, and submodules."""
 
 
-def test_of_several_usual_names_main_is_the_one_in_the_first_checkout(project):
+def test_the_first_checkouts_branch_decides_between_main_and_master(project):
     project.sh("git branch -m main master; git branch main")
     project.branch("one")
     assert project.land("one", "--json").json()["main"] == "master"
 
 
-def test_all_leaves_the_branch_of_the_first_checkout_and_is_not_stopped_by_compiled_files(project):
+def test_all_skips_the_first_checkouts_branch_and_ignores_compiled_files(project):
     project.sh("mkdir __pycache__; echo >__pycache__/a.pyc", project.branch("one"))
     project.sh("git switch -qc mine")
     project.commit("echo mine >mine.txt")
@@ -23,7 +23,7 @@ def test_the_plan_names_a_file_that_is_in_the_way(project):
     assert "src/a.py (yours)" in note
 
 
-def test_a_failure_names_the_files_that_the_tests_changed_and_a_red_main(project):
+def test_a_failure_reports_files_that_the_tests_changed_and_that_main_fails_too(project):
     one = project.branch("one")
     project.tests("echo formatted >src/a.py; false")
     found = project.outcome("one")
@@ -31,7 +31,7 @@ def test_a_failure_names_the_files_that_the_tests_changed_and_a_red_main(project
     assert found["fix"].startswith("Fix main") and project.status(one) == "## one\n M src/a.py"
 
 
-def test_submodules_follow_in_the_tests_on_main_and_back(project):
+def test_submodules_are_updated_for_the_tests_on_main_and_after_a_rollback(project):
     library = project.box.init(str(project.root.parent / "library"))
     submodule = "git -c protocol.file.allow=always submodule -q"
     project.commit(f"{submodule} add {library} lib")

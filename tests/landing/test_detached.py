@@ -1,4 +1,4 @@
-"""A worktree without a branch, as Codex makes it."""
+"""`land` for a worktree with a detached HEAD, such as Codex creates."""
 
 import pytest
 
@@ -13,7 +13,7 @@ def detached(project, name, script=""):
 
 
 @pytest.mark.parametrize("option", variants(["", "--merge", "--squash"], short=["", "--squash"]))
-def test_it_is_put_back_after_a_failure_and_lands_by_its_path(project, option):
+def test_a_detached_worktree_is_restored_after_a_failure_and_lands_by_its_path(project, option):
     options = option.split()
     one = detached(project, "one")
     project.commit("echo >m.txt")
@@ -27,7 +27,7 @@ def test_it_is_put_back_after_a_failure_and_lands_by_its_path(project, option):
     assert (project.files(), project.sh("git branch")) == ({"m.txt", "one.txt"}, "* main")
 
 
-def test_it_is_shown_by_its_path_and_the_advice_after_a_failure_can_be_pasted(project):
+def test_a_detached_worktree_is_named_by_its_path_and_the_retry_advice_works(project):
     one = detached(project, "one", "echo one >src/a.py")
     project.commit("echo main >src/a.py")
     assert "+one" in project.sh("synapse-git diff ../one --branch")
@@ -40,7 +40,7 @@ def test_it_is_shown_by_its_path_and_the_advice_after_a_failure_can_be_pasted(pr
     assert project.at("main") == project.sh("git rev-parse HEAD", one)
 
 
-def test_all_takes_it_only_if_it_has_commits_of_its_own(project):
+def test_all_lands_a_detached_worktree_only_if_it_has_commits_of_its_own(project):
     project.branch("release")
     project.sh("git worktree remove ../release; git worktree add -q --detach ../look release")
     project.sh("git checkout -q --detach release", detached(project, "left"))
@@ -49,7 +49,7 @@ def test_all_takes_it_only_if_it_has_commits_of_its_own(project):
     assert project.files() == {"one.txt"}
 
 
-def test_for_a_pull_request_it_gets_a_branch_and_is_tidied_in_the_end(project, remote):
+def test_a_detached_worktree_gets_a_branch_for_a_pull_request_and_is_tidied_later(project, remote):
     one = detached(project, "one")
     name = remote.land("../one")["branch"]
     assert name.startswith("add-one-") and project.sh("git branch --show-current", one) == name

@@ -13,7 +13,7 @@ def test_the_dry_run_and_the_landing_list_inherited_commits_with_their_branch(pr
 
 @pytest.fixture
 def purged(project, remote):
-    """The branch cart began on a commit that has since been forced out of main."""
+    """A project whose branch cart starts from a commit that a force-push has since removed from main."""
     project.commit("echo private >dump.sql")
     project.branch("cart")
     project.sh("git push -q; git reset -q --hard HEAD~; git push -qf")
@@ -46,7 +46,7 @@ def test_a_merge_does_not_bring_back_the_history_of_a_purged_file(project, remot
     assert "dump.sql" not in remote.sh("git log --all --name-only")
 
 
-def test_a_changed_lock_file_is_named_with_its_install_and_main_is_not_called_red(project):
+def test_a_failure_after_a_lock_file_change_advises_an_install_and_does_not_blame_main(project):
     project.commit("echo node_modules >.gitignore; mkdir web; echo old >web/yarn.lock")
     root = project.branch("docs", "mkdir web/node_modules; touch -t 202001010000 web/node_modules/old d.txt")
     project.commit("echo extra >web/yarn.lock")

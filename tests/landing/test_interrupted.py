@@ -1,4 +1,4 @@
-"""`land` or the hub is killed, or Ctrl-C is pressed, as each Git command and each test run begins."""
+"""`land` survives being killed, Ctrl-C, and a killed hub, at the start of any Git command or test run."""
 
 import re
 import shutil
@@ -34,7 +34,8 @@ CHANGING = re.compile(r" rebase --quiet| merge --quiet|^version| checkout --quie
         ),
     ],
 )
-def test_main_is_old_or_tested_no_work_is_lost_and_the_next_landing_goes_through(project, tmp_path, fault, passing):
+def test_an_interrupted_landing_loses_no_work_and_can_be_repeated(project, tmp_path, fault, passing):
+    """After the interruption, main is either unchanged or at a commit that has passed the tests."""
     box, steps = project.box, tmp_path / "steps"
     box.write("git", GIT.format(git=shutil.which("git")), cwd=tmp_path).chmod(0o755)
     one = project.branch("one")
@@ -43,7 +44,7 @@ def test_main_is_old_or_tested_no_work_is_lost_and_the_next_landing_goes_through
     env = {"STEPS": str(steps), "FAULT": FAULTS[fault], "PATH": f"{tmp_path}:{box.env['PATH']}"}
 
     def attempt(step):
-        """Step 0 and below: no fault."""
+        """Land with a fault at Git command number ``step`` (none if below 1), land again, and return the commands."""
         steps.write_text("")
         project.sh(f"echo {step} >at{step}.txt; git add at{step}.txt; git commit -qm work", one)
         project.sh("git commit -q --allow-empty -m moved")
@@ -76,7 +77,7 @@ def test_main_is_old_or_tested_no_work_is_lost_and_the_next_landing_goes_through
 
 
 @pytest.mark.parametrize("signal", ["KILL", "TERM"])
-def test_the_tests_end_with_land(project, signal):
+def test_killing_land_also_ends_the_test_processes(project, signal):
     one = project.branch("one")
     project.tests(f'sleep 600 & echo $! >../pid; kill -s {signal} "$LAND"; wait')
     assert project.box.run("sh", "-c", "LAND=$$ exec synapse-git land", cwd=one).code != 0

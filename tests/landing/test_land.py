@@ -1,4 +1,4 @@
-"""`synapse-git land` as the person runs it."""
+"""`synapse-git land` when the user runs it."""
 
 import os
 import subprocess
@@ -10,7 +10,7 @@ from tests.support.box import PROGRAMS
 from tests.support.hooking import GIT
 
 
-def test_of_eight_branches_of_which_two_fail_only_together_seven_land(project):
+def test_all_lands_every_branch_except_one_that_breaks_an_earlier_one(project):
     for name in "abcdefgh":
         project.branch(name)
     before = project.at("f")
@@ -25,7 +25,7 @@ def test_of_eight_branches_of_which_two_fail_only_together_seven_land(project):
 
 
 @pytest.mark.parametrize(("options", "commits", "parents"), [((), 2, 1), (("--merge",), 3, 2), (("--squash",), 1, 1)])
-def test_main_and_its_checkout_move_to_the_tested_commit_past_unfinished_edits(project, options, commits, parents):
+def test_main_moves_to_the_tested_commit_and_keeps_its_uncommitted_edits(project, options, commits, parents):
     one = project.branch("one")
     project.sh("echo more >>one.txt; git commit -qam more --author 'Ana <ana@example.invalid>'", one)
     project.commit("echo m >m.txt")
@@ -116,7 +116,7 @@ def test_the_worktree_is_claimed_during_the_tests_and_a_claim_of_its_agent_is_no
     assert project.outcome("two")["status"] == "landed"
 
 
-def test_the_strictest_guard_lets_a_landing_through(project):
+def test_the_strictest_guard_allows_a_landing(project):
     project.branch("one")
     project.branch("two")
     project.commit("echo m >m.txt")
@@ -125,7 +125,7 @@ def test_the_strictest_guard_lets_a_landing_through(project):
     assert (ended.code, project.files()) == (0, {"m.txt", "one.txt", "two.txt"}), ended.text
 
 
-def test_when_main_moves_during_the_tests_they_run_again(project):
+def test_the_tests_run_again_if_main_moves_meanwhile(project):
     project.branch("one")
     project.tests(f"cd {project.root}; test -e m.txt || {{ echo m >m.txt; git add m.txt; git commit -qm m; }}")
     assert project.outcome("one")["status"] == "landed"
@@ -179,7 +179,7 @@ def test_all_lands_in_the_order_with_the_fewest_conflicts_and_skips_unfinished_w
     assert project.sh("git branch --format='%(refname:short)'").split() == ["both", "fresh", "main", "unfinished"]
 
 
-def test_remove_keeps_a_worktree_that_somebody_is_in_or_that_has_a_file_of_its_own(project):
+def test_remove_keeps_a_worktree_that_is_in_use_or_has_a_unique_file(project):
     project.sh("printf '.env\nnode_modules\n' >.git/info/exclude; echo shared >.env")
     one = project.branch("one", "mkdir node_modules; touch one node_modules/x.js; echo own >.env")
     assert "runs in its worktree" in project.outcome("--remove", cwd=one)["notes"][0]
@@ -192,7 +192,8 @@ def test_remove_keeps_a_worktree_that_somebody_is_in_or_that_has_a_file_of_its_o
 
 
 @pytest.mark.parametrize("name", ["-x", "a$(touch${IFS}pwned);'\"", "ä/\u202eb"])
-def test_a_branch_of_any_name_without_a_worktree_lands_on_a_trunk_that_is_not_checked_out(project, name):
+def test_a_branch_with_an_unusual_name_lands_without_any_checkout(project, name):
+    """Neither the branch nor the main branch, here called trunk, is checked out."""
     project.branch("one")
     project.commit("echo m >m.txt")
     project.box.done("git", "update-ref", f"refs/heads/{name}", "one", cwd=project.root)
@@ -207,7 +208,7 @@ def test_a_branch_of_any_name_without_a_worktree_lands_on_a_trunk_that_is_not_ch
     assert project.sh("git branch --format='%(refname:short)'").split() == ["one", "other", "trunk"]
 
 
-def test_nothing_is_pushed_and_it_says_what_differs_from_the_remote(project):
+def test_land_pushes_nothing_and_reports_differences_from_the_remote(project):
     project.branch("one", "echo >0002_one.sql")
     project.commit("echo >0002_main.sql")
     project.commit("echo later >later.txt")
@@ -222,7 +223,7 @@ def test_nothing_is_pushed_and_it_says_what_differs_from_the_remote(project):
     assert project.sh("git ls-remote origin") == pushed
 
 
-def test_main_s_files_go_back_when_a_hook_refuses_the_ref(project):
+def test_mains_files_are_restored_when_a_hook_refuses_the_ref_update(project):
     project.branch("one")
     hook = project.root / ".git/hooks/reference-transaction"
     hook.write_text('#!/bin/sh\n[ "$1" != prepared ] || ! grep -q refs/heads/main || { echo frozen >&2; exit 1; }\n')
@@ -232,7 +233,7 @@ def test_main_s_files_go_back_when_a_hook_refuses_the_ref(project):
     assert project.status() == "## main"
 
 
-def test_two_landings_at_once_take_turns(project):
+def test_concurrent_landings_run_one_after_the_other(project):
     roots = [project.branch("one"), project.branch("two")]
     project.tests(f"mkdir {project.root}/../busy && sleep 0.3 && rmdir {project.root}/../busy")
     both = [subprocess.Popen([PROGRAMS / "synapse-git", "land"], cwd=root, env=project.box.env) for root in roots]
@@ -246,7 +247,7 @@ def test_wrong_usage_says_what_to_type(project):
         assert (ended.code, text in ended.err) == (2, True), ended.text
 
 
-def test_a_state_of_a_newer_release_is_left_alone(project):
+def test_a_state_file_of_a_newer_release_is_refused_and_a_damaged_one_is_not(project):
     project.branch("one")
     state = project.box.write(".git/synapse/land/state.json", '{"format": 2}', cwd=project.root)
     assert project.land("one").code == 4
@@ -275,7 +276,7 @@ def test_the_output_of_tests_keeps_its_layout(project):
     assert project.outcome("one")["output"] == ["Error", "", "    assert 1 == 2", "        ^"]
 
 
-def test_only_a_lock_that_names_an_ended_process_is_removed_with_its_worktree(project):
+def test_a_locked_worktree_is_removed_only_if_the_lock_names_an_ended_process(project):
     ended = subprocess.Popen(["true"])
     ended.wait()
     reasons = {"ended": f"session (pid {ended.pid} start 1)", "running": f"session (pid {os.getpid()})", "wish": "keep"}

@@ -1,4 +1,7 @@
-"""In a clean checkout, `land UPSTREAM` ends as real `git pull` does, but for the differences that the manual names."""
+"""In a clean checkout, `land UPSTREAM` gives the same result as `git pull`, except where the manual says otherwise.
+
+Each case builds a random history, runs the real `git pull` in a twin of the repository, and compares the two.
+"""
 
 import itertools
 import random
@@ -63,7 +66,7 @@ def test_land_gives_the_tree_of_git_pull(project, case, seed):
             project.sh(f"git config {key} {value}")
     before, twin = project.at("main"), project.root.parent / "twin"
     project.sh("mkdir ../twin; tar -cf - --exclude='synapse*' . | tar -xf - -C ../twin; git -C ../twin status")
-    # Named difference: without any setting, land merges where Git asks for one.
+    # A documented difference: without any setting, land merges, whereas Git asks the user to choose.
     choice = ["--no-rebase"] if rebase == fast_forward == "unset" else []
     pulled = project.box.run("git", "-c", "core.hooksPath=/dev/null", "pull", "--no-edit", *choice, cwd=twin)
 
@@ -71,7 +74,7 @@ def test_land_gives_the_tree_of_git_pull(project, case, seed):
     outcome = project.outcome("origin/main")
     assert project.sh("git status --porcelain") == ""
     if outcome["status"] == "failed":
-        # Named difference: land does not rebase merges.
+        # A documented difference: land does not rebase merge commits.
         keeps_merges = rebase == "merges" and project.sh("git rev-list --merges main")
         assert pulled.code or keeps_merges, outcome
         assert project.at("main") == before

@@ -1,4 +1,4 @@
-"""What the private copy of `alone` has, and that the original does not change."""
+"""`alone` runs a command in a private copy with the chosen writers' changes, and leaves the original unchanged."""
 
 import os
 import signal
@@ -30,7 +30,7 @@ def test_the_copy_has_head_and_the_changes_of_the_named_writers(project):
     assert project.seen("ls; exit 0", "--clean", cwd=project.root / "src") == "shop.py\n"
 
 
-def test_a_divided_file_keeps_its_line_ends_and_loses_anothers_mode(project):
+def test_a_shared_file_keeps_its_line_ends_but_not_another_writers_mode_change(project):
     project.run("you", "echo '*.txt eol=crlf' >.gitattributes; git add .; git commit -qm crlf; rm long.txt")
     project.run("you", "git checkout long.txt")
     project.edit("ana", "long.txt", "line 2\r\n", "by ana\r\n")
@@ -62,7 +62,7 @@ def test_the_next_run_repairs_the_copy_follows_head_and_keeps_caches(project):
     assert project.seen("cat other") == "1\n"
 
 
-def test_what_happens_to_the_copy_between_runs_is_repaired(project):
+def test_changes_to_the_copy_between_runs_are_undone(project):
     project.write("you", "new", "1\n")
     copy = Path(project.alone("true")["copy"])
     (copy / "long.txt").write_text("by a process that the command left\n")
@@ -85,7 +85,7 @@ def test_python_does_not_run_the_bytecode_of_an_earlier_version(project):
         assert project.seen(line) == f"{word}\n"
 
 
-def test_it_says_where_the_copy_is_not_just_the_writers_work(project):
+def test_notes_say_where_the_copy_is_not_limited_to_the_writers_work(project):
     project.run("ana", r"printf '\0a' >image; echo 'def f():' >>long.txt")
     project.run("ben", f"printf '\\0b' >image; echo '    pass' >>long.txt; ln -s {project.root}/src back")
     notes = "\n".join(project.alone(f"ls {project.root}/src", "--of", "ben")["notes"])
@@ -106,7 +106,7 @@ def test_a_submodule_has_only_the_writers_changes_too(project, box):
     assert project.seen("cat lib/a") == "by hand\n"
 
 
-def test_wrong_usage_and_missing_programs(project, box):
+def test_wrong_usage_and_unrunnable_programs_have_their_own_exit_codes(project, box):
     assert box.synapse("alone", "--clean", "--of", "you", "--", "true").code == 2
     assert box.synapse("alone", "--of", "nobody", "--", "true").code == 2
     ended = box.synapse("alone", "--", "make test")
@@ -184,7 +184,7 @@ def test_an_agent_gets_the_work_that_it_builds_on_and_commits_after_it(project):
     project.synapse("commit", "--if-tested", "-m", "second", "--agent", "ben")
 
 
-def test_agents_in_a_circle_get_each_others_work(project):
+def test_agents_that_depend_on_each_other_get_each_others_work(project):
     project.write("ana", "one.py", "from two import second\ndef first(): pass\n")
     project.write("ben", "two.py", "from one import first\ndef second(): pass\n")
     for agent in ("ana", "ben"):

@@ -1,4 +1,4 @@
-"""`alone` says where its copy has old builds or other packages, and its advice works."""
+"""`alone` warns of stale builds and mismatched packages in its private copy, and its advice works."""
 
 import os
 
@@ -6,6 +6,7 @@ import pytest
 
 
 def told(project, line, **given):
+    """Run a shell line with `alone` on ana's changes, and return the standard error."""
     return project.box.synapse("alone", "--of", "ana", "--", "sh", "-c", line, **given).err
 
 
@@ -25,14 +26,14 @@ def test_an_old_build_is_named_until_it_is_rebuilt(project):
     assert not told(project, build)
 
 
-def test_new_files_can_be_brought_over(project):
+def test_the_advised_command_copies_new_files_into_the_checkout(project):
     project.write("ana", "new", "1\n")
     text = told(project, "mkdir shots; echo new >'shots/a b'", cwd=project.root / "src")
     project.box.done("sh", "-c", text.partition("To bring that over: ")[2], cwd=project.root / "src")
     assert project.read("src/shots/a b") == "new\n"
 
 
-def test_it_never_advises_to_copy_over_others_work(project):
+def test_the_advice_never_copies_over_other_writers_work(project):
     project.edit("ana", "long.txt", "line 2\n", "by ana\n")
     project.edit("ben", "long.txt", "line 9\n", "by ben\n")
     for line in ("echo x >>long.txt", f"echo x >>src/shop.py; echo meanwhile >>{project.root}/src/shop.py"):

@@ -1,4 +1,4 @@
-"""Dependencies, settings and editable installs are in the copy, and nothing leads back into the original."""
+"""The private copy has the dependencies, settings and editable installs, without paths into the original checkout."""
 
 import sys
 
@@ -20,7 +20,7 @@ def install():
 
 
 @pytest.mark.parametrize(("place", "kind"), [("repo/.venv", "finder"), ("elsewhere", "path")])
-def test_an_editable_install_leads_into_the_copy(project, box, place, kind):
+def test_an_editable_install_points_into_the_copy(project, box, place, kind):
     directory = project.root.parent / place
     site = virtualenv(box, directory)
     if kind == "path":
@@ -41,7 +41,7 @@ def test_an_editable_install_leads_into_the_copy(project, box, place, kind):
     assert project.seen(f". {directory}/bin/activate; shop") == "base\n"
 
 
-def test_variables_and_the_users_packages_lead_into_the_copy(project, box):
+def test_environment_variables_and_user_site_packages_point_into_the_copy(project, box):
     project.write("ana", "src/shop.py", 'print("half done")\n')
     paths = {
         "PYTHONPATH": f"{project.root}/src",
@@ -83,7 +83,7 @@ def test_node_modules_is_a_copy_whose_workspace_links_stay_inside(project, box):
     assert project.seen("cat node_modules/*/*.js") == "1\n22\n"
 
 
-def test_small_and_included_ignored_files_come_along_but_no_build_output(project, box):
+def test_small_and_included_ignored_files_are_copied_but_build_output_is_not(project, box):
     project.run("you", "echo data/wanted >.worktreeinclude; git add .; git commit -qm include")
     for path in ("../secret", "src/a.local", "build/out", "data/wanted", "data/unwanted"):
         box.write(path, f"{path}\n")
@@ -98,7 +98,7 @@ def test_small_and_included_ignored_files_come_along_but_no_build_output(project
 
 
 @needs_modes
-def test_an_ignored_file_that_may_not_be_read_is_named_and_its_old_copy_goes(project, box):
+def test_an_unreadable_ignored_file_is_reported_and_its_old_copy_removed(project, box):
     box.write(".env", "KEY=1\n")
     assert project.seen("cat .env") == "KEY=1\n"
     box.write(".env", "KEY=2\n").chmod(0)

@@ -1,4 +1,4 @@
-"""The install that is advised after a pull keeps what others use, and leaves fixtures alone."""
+"""The install command that is advised after a pull keeps packages that others use, and skips test fixtures."""
 
 import pytest
 
@@ -22,7 +22,7 @@ def advice(root, *paths):
         (["tests/e2e/yarn.lock"], "(cd ./tests/e2e && yarn install)"),
     ],
 )
-def test_the_advised_install_keeps_what_is_there(tmp_path, paths, command):
+def test_the_advised_install_keeps_installed_packages(tmp_path, paths, command):
     assert advice(tmp_path, *paths) == command
 
 

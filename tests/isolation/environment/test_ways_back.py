@@ -1,4 +1,7 @@
-"""What is carried leads into the copy, or a note says that it does not."""
+"""Files that are carried into the private copy must not point back into the original checkout.
+
+Their paths are redirected into the copy. Where that is impossible, a note says so.
+"""
 
 import json
 import os
@@ -14,7 +17,7 @@ from tests.isolation.dependencies import virtualenv
 HALF_DONE = 'print("half done")\n'
 
 
-def test_paths_in_settings_lead_into_the_copy_however_they_are_spelled(project, box):
+def test_paths_in_settings_are_redirected_into_the_copy_in_any_spelling(project, box):
     project.run("you", "echo data/app.ini >.worktreeinclude; git add .; git commit -qm include")
     box.write(".env", f'\ufeffA="{project.root}"\r\nB=sqlite:///{project.root}?mode=rw\r\nC={project.root}-old\r\n')
     box.write("data/app.ini", "a = ~/repo/db\nb = ${HOME}/repo\n")
@@ -36,7 +39,7 @@ def test_a_path_that_cannot_be_redirected_is_named(project, box):
 
 
 @pytest.mark.parametrize("kind", ["package", "namespace", "program"])
-def test_a_link_in_a_virtualenv_leads_into_the_copy(project, box, kind):
+def test_a_link_in_a_virtualenv_points_into_the_copy(project, box, kind):
     site = virtualenv(box, project.root / ".venv")
     link, line = {
         "package": (site / "shop.py", ".venv/bin/shop"),
@@ -56,7 +59,7 @@ def test_a_package_that_is_a_snapshot_of_the_original_is_named(project, box):
     assert "package shop was installed as a copy" in project.alone("true", "--clean")["notes"][0]
 
 
-def test_uv_finds_everything_installed_and_removes_nothing_of_the_originals(project, box):
+def test_a_uv_virtualenv_is_complete_in_the_copy_and_the_original_is_unchanged(project, box):
     project.run("you", "touch uv.lock; git add .; git commit -qm uv")
     site = virtualenv(box, project.root / ".venv")
     with (project.root / ".venv/pyvenv.cfg").open("a") as settings:
@@ -78,7 +81,8 @@ def test_uv_finds_everything_installed_and_removes_nothing_of_the_originals(proj
     assert project.picture() == before
 
 
-def test_what_is_compiled_from_anothers_source_stays_out_and_a_bundle_is_named(project, box):
+def test_output_compiled_from_another_writers_source_is_left_out(project, box):
+    """A bundle is copied, with a note."""
     project.run("you", "echo '*.js' >>.gitignore; touch src/x.ts src/y.ts; git add .; git commit -qm sources")
     os.utime(box.write("src/y.js"), (1e9, 1e9))
     project.write("ana", "src/x.ts", "half done\n")
@@ -94,7 +98,7 @@ def test_what_is_compiled_from_anothers_source_stays_out_and_a_bundle_is_named(p
     assert (answer["out"], answer["notes"]) == ("half done\n", [])
 
 
-def test_dependencies_from_anothers_lock_file_are_named(project, box):
+def test_a_note_warns_of_dependencies_from_another_writers_lock_file(project, box):
     box.write("node_modules/dep/index.js")
     project.write("ana", "pnpm-lock.yaml", "dep: 2\n")
     assert "pnpm-lock.yaml, which is uncommitted" in project.alone("true", "--clean")["notes"][0]
@@ -103,7 +107,7 @@ def test_dependencies_from_anothers_lock_file_are_named(project, box):
     assert project.alone("true", "--of", "ana")["notes"] == []
 
 
-def test_what_was_left_out_is_named_only_when_the_command_fails(project, box, monkeypatch):
+def test_files_that_were_not_copied_are_listed_only_when_the_command_fails(project, box, monkeypatch):
     project.run("you", "echo data/wanted >.worktreeinclude; git add .; git commit -qm include")
     for path in ("src/build/out", "data/wanted", "data/images/a", "src/__pycache__/x.pyc"):
         box.write(path)
@@ -124,7 +128,7 @@ def rows(path):
         return [value for (value,) in database.execute("SELECT * FROM t")]
 
 
-def test_a_database_arrives_with_what_is_still_in_its_log(project, box):
+def test_a_copied_database_includes_the_rows_in_its_wal(project, box):
     project.run("you", "echo 'data/*' >.worktreeinclude; git add .; git commit -qm include")
     (project.root / "data").mkdir()
     with closing(sqlite3.connect(project.root / "data/dev?.db", isolation_level=None)) as database:
@@ -146,7 +150,7 @@ def test_a_damaged_database_is_not_copied(project):
     assert not answer["status"] and answer["notes"][0].startswith("the database dev.local was not copied")
 
 
-def test_cargo_builds_in_a_directory_of_the_copys_own(project, box):
+def test_each_copy_has_its_own_cargo_target_directory(project, box):
     box.write(".cargo/config.toml", '[build]\ntarget-dir = "shared"\n', cwd=box.home)
     directories = {project.seen("echo $CARGO_TARGET_DIR", *options) for options in (["--clean"], ["--of", "you"])}
     assert len(directories) == 2 and all(path.startswith(box.env["TMPDIR"]) for path in directories)
@@ -163,7 +167,7 @@ def test_cargo_builds_in_a_directory_of_the_copys_own(project, box):
         ({}, "no TOML", {}),
     ],
 )
-def test_which_of_cargos_directories_are_shared(box, env, setting, shared):
+def test_shared_cargo_directories_are_detected(box, env, setting, shared):
     box.write(".cargo/config.toml", setting)
     root = str(box.cwd.resolve())
     assert cargo.shared_directories(root, root, {"CARGO_HOME": "/cargo", **env}) == shared
@@ -184,7 +188,7 @@ def test_yarn_finds_its_cache_from_the_copy(location, moved):
     assert relocated.decode() == line.format(moved)
 
 
-def test_the_settings_of_coding_agents_keep_naming_the_original(project, box):
+def test_paths_in_the_settings_of_coding_agents_are_not_redirected(project, box):
     settings = [".opencode/opencode.json", "opencode.json", ".claude/settings.local.json", ".github/hooks/own.json"]
     box.write(".worktreeinclude", "\n".join(settings))
     project.run("you", "cat .worktreeinclude >>.gitignore; git add .; git commit -qm include")

@@ -56,7 +56,8 @@ def test_a_hook_that_fixes_and_fails_leaves_its_fix_in_the_checkout(repo):
 
 
 @pytest.mark.parametrize("last_step", ["git add a", "git diff --quiet"])
-def test_lines_that_cannot_get_their_fix_go_to_the_writer_in_the_way(repo, last_step):
+def test_lines_that_cannot_take_the_hooks_fix_pass_to_the_neighbouring_writer(repo, last_step):
+    """The hook joins two of ana's lines, but bob has a line between them. The checkout stays unchanged."""
     repo.edit("ana", "a", "line 10\n", "line 10\napple\npear\n")
     repo.edit("bob", "a", "apple\n", "apple\nplum\n")
     before = repo.read("a")
@@ -76,13 +77,13 @@ def test_a_hook_may_add_delete_and_change_other_files(repo):
     assert repo.status() == [" M a", "M  b"] and "by bob" in repo.read("b")
 
 
-def test_an_edit_during_the_hook_stays(repo):
+def test_an_edit_in_the_checkout_during_the_hook_is_kept(repo):
     hook(repo, f"{FORMAT}; git add a; echo meanwhile >>'{repo.root}/a'")
     repo.synapse(*COMMIT)
     assert repo.read("a") == FIXED.replace("line 5", "by bob") + "meanwhile\n"
 
 
-def test_a_failure_in_the_copy_is_final(repo):
+def test_a_hook_that_fails_in_the_copy_is_not_retried_in_the_checkout(repo):
     hook(repo, "echo run >>~/ran; echo failed >report; grep -q 'by bob' a")
     ended = repo.box.synapse(*COMMIT)
     assert ended.code == 1 and "failed in a private copy" in ended.err
@@ -101,7 +102,7 @@ def test_a_hook_reads_current_build_output_and_cannot_change_it(repo):
     assert (repo.box.home / "seen").read_text() == "one\none\ntwo\n"
 
 
-def test_output_that_was_compiled_from_anothers_change_is_left_out_and_named(repo):
+def test_output_compiled_from_another_writers_change_is_left_out_and_reported(repo):
     os.utime(repo.box.write("dist/b.old.js"), (1, 1))
     repo.edit("bob", "b", "line 1\n", "by bob\n")
     repo.box.write("dist/b.js")
@@ -142,7 +143,7 @@ def test_a_failure_says_how_to_reach_a_tool_beside_the_project(repo):
     repo.synapse(*COMMIT)
 
 
-def test_a_neighbours_change_removes_only_its_own_packages_output(repo):
+def test_another_writers_change_excludes_only_the_output_of_its_package(repo):
     for path in ("package.json", "core/src/index.ts", "web/package.json", "web/src/index.ts"):
         repo.box.write(path, "{}\n")
     repo.run("you", "git add package.json core web; git commit -qm packages")
@@ -155,7 +156,8 @@ def test_a_neighbours_change_removes_only_its_own_packages_output(repo):
     assert sorted((repo.box.home / "seen").read_text().split()) == kept
 
 
-def test_a_hook_reads_your_untracked_files_but_no_code_and_no_agents_file(repo):
+def test_a_hook_gets_the_users_untracked_files_except_code(repo):
+    """Configuration files and code listed in .worktreeinclude are copied. An agent's untracked file is not."""
     for path in ("new/words.txt", "new/rules.json", "new/eslint.config.js", "new/draft.py", "new/check.py"):
         repo.write("you", path, "1\n")
     repo.write("bob", "new/notes.txt", "1\n")
@@ -166,7 +168,7 @@ def test_a_hook_reads_your_untracked_files_but_no_code_and_no_agents_file(repo):
 
 
 @pytest.mark.parametrize("stage", ["git add -A", "git add -f ."])
-def test_nothing_that_a_hook_was_given_to_read_is_committed_or_changed(repo, stage):
+def test_files_copied_for_the_hook_to_read_are_neither_committed_nor_changed(repo, stage):
     repo.run("you", "printf '.env\\n!key\\n' >>.gitignore; git commit -qm rules .gitignore")
     given = (".env", ".env.production", "key", "dist/token", "lefthook-local.yml")
     for path in given:
@@ -190,7 +192,7 @@ def test_a_hook_finds_symbolic_refs_and_submodules(repo):
     assert repo.git("show", "--format=", "--name-only") == "a\n"
 
 
-def test_a_hooks_own_files_in_the_git_dir_are_shared_once_it_has_passed(repo):
+def test_a_hooks_own_files_in_the_git_dir_are_copied_back_only_on_success(repo):
     hook(repo, "git write-tree >.git/checked; git rev-parse HEAD >.git/MERGE_HEAD; test -e .git/allowed")
     hook(repo, 'test "$(git write-tree)" = "$(cat .git/checked)"', "commit-msg")
     assert repo.box.synapse(*COMMIT).code == 1 and not (repo.root / ".git/checked").exists()
@@ -205,7 +207,7 @@ def test_a_hook_that_regenerates_a_tracked_file_and_fails_leaves_it_in_the_check
     assert repo.read("b") == "generated\n"
 
 
-def test_a_hook_that_stages_anothers_file_in_the_checkout_is_repeated_in_the_copy(repo):
+def test_a_hook_that_stages_another_writers_file_is_rerun_in_the_copy(repo):
     repo.write("ana", "c", "by ana\n")
     repo.edit("ana", "a", "by ana\n", "line 6\n")
     hook(repo, "echo run >>~/ran; git add -A")
@@ -215,7 +217,7 @@ def test_a_hook_that_stages_anothers_file_in_the_checkout_is_repeated_in_the_cop
     assert repo.git("show", "--format=%s", "--name-only") == "piped\n\nc\n" and repo.status() == [" M a"]
 
 
-def test_a_failure_in_the_checkout_names_the_writer_of_a_draft(repo):
+def test_a_failure_in_the_checkout_names_other_writers_uncommitted_work(repo):
     repo.write("ana", "c", "by ana\n")
     repo.edit("ana", "a", "by ana\n", "line 6\n")
     hook(repo, "! grep -q 'by bob' a")
@@ -224,10 +226,11 @@ def test_a_failure_in_the_checkout_names_the_writer_of_a_draft(repo):
 
 
 @pytest.mark.parametrize(("context_lines", "is_misplaced"), [(0, True), (1, False)])
-def test_without_a_copy_a_line_that_the_hook_puts_back_elsewhere_is_reported(repo, context_lines, is_misplaced):
+def test_a_line_misplaced_by_a_hook_in_the_checkout_is_reported(repo, context_lines, is_misplaced):
     repo.edit("bob", "a", "by bob\n", "line 5\n")
     repo.edit("bob", "a", "line 10\n", "line 10\nadded by bob\n")
-    repo.git("config", "core.hooksPath", repo.root)  # no copy can have that
+    # A private copy cannot be used with this hooks path, so the hook runs in the checkout.
+    repo.git("config", "core.hooksPath", repo.root)
     add_header = "(echo header; git show :a) >a; git add a"
     aside = f"git diff -U{context_lines} >.git/aside; {add_header}; git apply --unidiff-zero .git/aside"
     script(repo.root / "pre-commit", aside)
@@ -264,7 +267,7 @@ def test_line_ends_stay_as_the_checkout_has_them(repo):
     assert repo.read("a") == FIXED.replace("line 5", "by bob").replace("\n", "\r\n")
 
 
-def test_the_hooks_run_neither_counts_as_a_test_nor_spoils_one(repo):
+def test_a_hook_run_neither_counts_as_a_test_run_nor_invalidates_one(repo):
     hook(repo, "true")
     hook(repo, "grep -q good $1", "commit-msg")
     tested = ("commit", "--if-tested", "-m", "good", "--of", "ana")
@@ -275,7 +278,8 @@ def test_the_hooks_run_neither_counts_as_a_test_nor_spoils_one(repo):
     assert repo.box.synapse(*tested).code == 0
 
 
-def test_the_pre_commit_framework_hides_nothing_for_commit_msg_either(repo):
+def test_the_pre_commit_framework_never_stashes_other_writers_changes(repo):
+    """This holds for its commit-msg hook as well as for its pre-commit hook."""
     entry = f"""sh -c 'grep "by bob" "{repo.root}/a" >>~/seen'"""
     check = {"id": "read", "name": "read", "language": "system", "entry": entry, "require_serial": True}
     repo.write("ana", ".pre-commit-config.yaml", json.dumps({"repos": [{"repo": "local", "hooks": [check]}]}))
@@ -286,7 +290,7 @@ def test_the_pre_commit_framework_hides_nothing_for_commit_msg_either(repo):
     assert repo.status() == [" M a", " D gone"]
 
 
-def test_a_secret_that_only_an_uncommitted_rule_ignores_stays_out(repo):
+def test_a_secret_that_only_an_uncommitted_rule_ignores_is_not_committed(repo):
     repo.write("bob", ".gitignore", ".env\n")
     repo.box.write(".env", "KEY=secret\n")
     hook(repo, "git add -A")
@@ -327,7 +331,7 @@ def test_a_hook_stages_through_a_filter_that_only_uncommitted_attributes_name(re
     assert repo.status() == [" M a", "?? .gitattributes"]
 
 
-def test_a_fix_that_would_break_the_checkouts_syntax_stays_out_of_it(repo):
+def test_a_fix_is_not_applied_to_the_checkout_if_it_would_break_the_syntax(repo):
     repo.write("ana", "c.py", "def f():\n  print(1)\n")
     repo.edit("bob", "c.py", "(1)\n", "(1)\n  return 2\n")
     before = repo.read("c.py")

@@ -26,7 +26,7 @@ def test_a_port_stays_with_its_worktree_and_name(box):
         assert box.synapse("port", "--json", cwd=root / "../moved/src").json() == {"port": first, "name": None}
 
 
-def test_a_port_in_use_is_passed_over_and_that_of_a_removed_worktree_is_given_again(box, monkeypatch):
+def test_a_port_in_use_is_skipped_and_a_removed_worktrees_port_is_reused(box, monkeypatch):
     root = box.init()
     there = add_worktree(box, root)
     with socket.create_server(("127.0.0.1", 0)) as server:
@@ -47,7 +47,7 @@ def test_callers_at_the_same_moment_get_different_ports(box, monkeypatch):
 
 
 @needs_modes
-def test_a_sandbox_reads_a_port_and_is_told_how_to_get_a_new_one(box):
+def test_in_a_sandbox_a_known_port_is_readable_and_a_new_one_fails_with_advice(box):
     box.cwd = box.init()
     given = port(box, box.cwd)
     (box.state / "ports").chmod(0o500)
@@ -68,7 +68,7 @@ def test_a_sandbox_reads_a_port_and_is_told_how_to_get_a_new_one(box):
         ("manage.py", "", True),
     ],
 )
-def test_which_projects_start_a_server(box, path, content, is_server):
+def test_projects_that_start_a_server_are_detected(box, path, content, is_server):
     root = box.cwd = box.init()
     box.write(path, content)
     box.done("git", "add", ".")

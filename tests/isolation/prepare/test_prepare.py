@@ -1,4 +1,4 @@
-"""`prepare` gives a worktree that Git has made the main checkout's environment, and overwrites nothing."""
+"""`prepare` copies the main checkout's environment into an existing worktree, and overwrites nothing."""
 
 import os
 import signal
@@ -127,7 +127,7 @@ def test_a_submodule_that_cannot_be_filled_stays_empty_and_is_named(project, box
     assert os.listdir(there / "library") == [] and (there / ".env").exists()
 
 
-def test_the_projects_step_runs_last_and_with_the_worktrees_virtualenv(project, box):
+def test_the_configured_prepare_command_runs_last_and_with_the_worktrees_virtualenv(project, box):
     virtualenv(box, project.root / ".venv")
     there = add_worktree(box, project.root)
     activated = {"VIRTUAL_ENV": f"{project.root}/.venv", "PATH": f"{box.env['PATH']}:{project.root}/.venv/bin"}
@@ -143,7 +143,7 @@ def test_the_projects_step_runs_last_and_with_the_worktrees_virtualenv(project, 
     assert missing.advice(str(there), box.env) == ""
 
 
-def test_a_step_from_a_tracked_file_is_not_run(project, box):
+def test_a_prepare_command_from_a_tracked_file_is_not_run(project, box):
     project.run("you", "git config -f team synapse.prepare.run 'touch ran'; git add team; git commit -qm team")
     project.git("config", "include.path", "../team")
     there = add_worktree(box, project.root)
@@ -151,7 +151,7 @@ def test_a_step_from_a_tracked_file_is_not_run(project, box):
     assert ended.code == 4 and "tracked file" in ended.err and not (there / "ran").exists()
 
 
-def test_a_wrong_place_is_explained(project, box):
+def test_a_target_that_is_not_a_linked_worktree_is_a_usage_error(project, box):
     for words, text in (([], "is the main checkout"), (["src"], "is the main checkout"), (["x"], "neither a worktree")):
         ended = box.synapse("prepare", *words)
         assert ended.code == 2 and text in ended.err
@@ -168,7 +168,7 @@ def test_in_a_bare_repository_the_default_branchs_worktree_is_the_original(proje
 
 
 @needs_modes
-def test_a_worktree_that_may_not_be_written_names_the_sandboxs_setting(project, box):
+def test_the_error_for_a_read_only_worktree_names_the_sandbox_setting(project, box):
     there = add_worktree(box, project.root)
     there.chmod(0o555)
     ended = box.run(*CONFINED, PROGRAMS / "synapse-git", "prepare", there)
@@ -177,7 +177,7 @@ def test_a_worktree_that_may_not_be_written_names_the_sandboxs_setting(project, 
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGINT])
-def test_an_interrupted_run_leaves_nothing_half_and_the_next_finishes(project, box, number):
+def test_an_interrupted_run_leaves_no_partial_copy_and_the_next_run_finishes(project, box, number):
     for path in INSTALLED:
         box.write(path, "whole\n")
     there = add_worktree(box, project.root)
@@ -203,7 +203,7 @@ def test_an_interrupted_run_leaves_nothing_half_and_the_next_finishes(project, b
         box.done("git", "clean", "-qfdx", cwd=there)
 
 
-def test_an_agent_hears_once_what_its_worktree_lacks_and_of_its_port(box, repo):
+def test_an_agent_is_notified_once_of_missing_files_and_of_the_port_command(box, repo):
     box.write(".gitignore", ".env\nnode_modules\nnotes.txt\n")
     box.write("web/package.json", '{"scripts": {"dev": "vite"}}')
     box.done("sh", "-c", "git add . && git commit -qm web")

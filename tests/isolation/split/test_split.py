@@ -1,4 +1,4 @@
-"""`split` with a hub, the guard and agents' hooks."""
+"""`split` moves a writer's changes to a new branch and worktree. These tests use a hub, the guard and agents' hooks."""
 
 import json
 from pathlib import Path
@@ -15,7 +15,7 @@ from tests.support.permissions import CONFINED, needs_modes
 
 @pytest.fixture
 def one(box, repo):
-    """claude-1, which has edited a file in which you have a line."""
+    """The agent claude-1, which has edited long.txt. The user has changed another line of that file."""
     box.write("long.txt", numbered())
     box.write(".gitignore", ".env\nnode_modules\n")
     box.done("sh", "-c", "git add . && git commit -qm long")
@@ -53,13 +53,13 @@ def test_an_agent_takes_its_changes_and_the_environment_to_a_branch(box, repo, o
     assert "create mode 100755 run" in summary and "src/{a.py => moved.py}" in summary
 
 
-def test_an_agent_splits_what_it_has_edited_in_the_same_call(box, repo, one):
+def test_an_agent_can_edit_and_split_in_the_same_call(box, repo, one):
     SimulatedAgent(box, repo, "s2").run("echo >>src/b.py && synapse-git split second")
     assert box.done("git", "status", "--short") == " M long.txt\n"
     assert box.done("git", "status", "--short", cwd=repo.with_name("repo-second")) == " M src/b.py\n"
 
 
-def test_the_person_moves_an_agents_changes_and_the_agent_is_told(box, repo, one):
+def test_the_user_moves_an_agents_changes_and_the_agent_is_notified(box, repo, one):
     outside = repo.parent / "outside"
     (virtualenv(box, outside) / "shop.pth").write_text(f"{repo}/src\n")
 
@@ -77,7 +77,7 @@ def test_the_person_moves_an_agents_changes_and_the_agent_is_told(box, repo, one
     assert "later" in (repo / "long.txt").read_text() and "by one" in (there / "long.txt").read_text()
 
 
-def test_what_is_refused_leaves_no_branch_and_no_worktree(project, box):
+def test_a_refused_split_leaves_no_branch_and_no_worktree(project, box):
     project.git("branch", "taken")
     project.run("ana", "echo 'def f():' >>long.txt")
     project.run("ben", "echo '    pass' >>long.txt")
@@ -91,7 +91,7 @@ def test_what_is_refused_leaves_no_branch_and_no_worktree(project, box):
 
 
 @needs_modes
-def test_an_ignored_file_that_may_not_be_read_is_named(box, repo, one):
+def test_an_unreadable_ignored_file_is_reported(box, repo, one):
     box.write(".env", "KEY=1\n").chmod(0)
     ended = box.run(*CONFINED, PROGRAMS / "synapse-git", "split", "cart", "--of", "claude-1")
     assert ended.code == 0 and "not copied (no read permission): .env" in ended.out, ended.text
@@ -120,7 +120,8 @@ def library(box, repo):
     add_submodule(box, repo, box.init("../library").resolve(), "library")
 
 
-def test_the_worktree_gets_submodules_and_the_projects_step_but_nothing_compiled_from_others(box, library, one):
+def test_the_new_worktree_is_prepared_without_output_compiled_from_others_work(box, library, one):
+    """It gets its submodules, and the project's prepare command runs there."""
     box.write(".git/info/exclude", "*.out\n")
     box.write("long.out", "by hand\n")
     box.done("git", "config", "synapse.prepare.run", "grep -c 'by one' long.txt >built.out; exit 3")
@@ -153,7 +154,7 @@ def test_a_branch_from_the_remotes_main_has_no_other_commit_and_no_upstream(ahea
     assert "already exists" in box.synapse("split", "cart", "--of", "ana", "--from", "main").err
 
 
-def test_the_commits_that_come_along_are_named_with_a_way_to_drop_them(ahead, box):
+def test_a_note_lists_inherited_commits_and_a_command_that_drops_them(ahead, box):
     (note,) = json.loads(ahead.synapse("split", "cart", "--of", "ana", "--json"))["notes"]
     assert "1 commit that origin/main lacks" in note and "Not for review" in note
     there = ahead.root.with_name("repo-cart")
@@ -162,7 +163,7 @@ def test_the_commits_that_come_along_are_named_with_a_way_to_drop_them(ahead, bo
     assert (there / "src/shop.py").read_text() == "by ana\n"
 
 
-def test_a_change_to_a_line_that_the_start_lacks_is_refused(ahead, box):
+def test_a_change_to_a_line_that_the_start_point_lacks_is_refused(ahead, box):
     ahead.edit("ana", "long.txt", "committed", "by ana")
     before = ahead.picture(), ahead.git("for-each-ref")
     ended = box.synapse("split", "cart", "--of", "ana", "--from", "origin/main")
@@ -171,7 +172,7 @@ def test_a_change_to_a_line_that_the_start_lacks_is_refused(ahead, box):
 
 
 @pytest.mark.parametrize("end", ["\n", "\r\n"])
-def test_a_change_is_merged_into_the_version_at_the_start(ahead, box, end):
+def test_a_change_is_merged_into_the_start_points_version_of_the_file(ahead, box, end):
     if end == "\r\n":
         ahead.git("config", "core.autocrlf", "true")
         ahead.run("you", "rm long.txt; git checkout long.txt")
@@ -183,7 +184,7 @@ def test_a_change_is_merged_into_the_version_at_the_start(ahead, box, end):
     assert ahead.read("long.txt") == committed and "+by ana" in box.done("synapse-git", "diff", "ana", cwd=there)
 
 
-def test_a_missing_name_stops_it_unless_it_is_forced(box, repo, one):
+def test_moving_a_function_that_the_remaining_work_uses_needs_force(box, repo, one):
     one.write("tax.py", "def rate():\n    return 1\n")
     box.write("bill.py", "from tax import rate\n")
     refused = box.synapse("split", "tax", "--of", one.name)
@@ -194,12 +195,13 @@ def test_a_missing_name_stops_it_unless_it_is_forced(box, repo, one):
 
 
 def traces(box, repo):
+    """Return all that a split could leave behind: refs, worktrees, changes and neighbouring directories."""
     said = box.done("sh", "-c", "git for-each-ref && git worktree list && git status --short && git diff")
     return said, sorted(repo.parent.iterdir())
 
 
 @pytest.mark.parametrize("at", ["../../far/a b", "../../empty", "in[side]", "~/cart"])
-def test_the_worktree_goes_where_at_says(box, repo, one, at):
+def test_the_at_option_sets_the_worktrees_location(box, repo, one, at):
     box.write(".env")
     repo.with_name("empty").mkdir()
     words = ("split", "cart", "--of", "claude-1")
@@ -214,7 +216,7 @@ def test_the_worktree_goes_where_at_says(box, repo, one, at):
     assert "by one" in (there / "long.txt").read_text()
 
 
-def test_a_place_that_is_taken_or_unfit_is_refused(box, repo, one):
+def test_an_occupied_or_unsuitable_location_is_refused(box, repo, one):
     (repo / "src/b.py").unlink()
     before = traces(box, repo)
     for at in ("", ".", "src", "long.txt", "long.txt/below", "src/b.py", ".git/cart", "node_modules/cart"):
@@ -224,7 +226,7 @@ def test_a_place_that_is_taken_or_unfit_is_refused(box, repo, one):
 
 
 @needs_modes
-def test_without_the_right_to_write_beside_the_checkout_the_printed_command_works(box, repo, one):
+def test_the_advised_command_works_if_the_parent_directory_is_read_only(box, repo, one):
     before = traces(box, repo)
     repo.parent.chmod(0o555)
     try:

@@ -1,4 +1,4 @@
-"""What Poetry, pnpm, pip and setuptools lay out, as each of them does it."""
+"""The private copy of `alone` handles the file layouts of Poetry, pnpm, pip and setuptools."""
 
 import json
 
@@ -32,7 +32,7 @@ def test_each_poetry_project_gets_the_virtualenv_that_poetry_would_use(project, 
         assert project.seen(line, "--clean") == "dep of 3.11\nbase\ndep of 3.9\ntrue\n"
 
 
-def test_a_virtualenv_that_poetry_no_longer_has_leaves_the_copy(project, box, poetry_cache):
+def test_a_deleted_poetry_virtualenv_is_removed_from_the_copy(project, box, poetry_cache):
     poetry_virtualenv(box, poetry_cache, project.root)
     project.seen("test -e .venv")
     box.done("rm", "-r", poetry_cache)
@@ -49,7 +49,7 @@ def test_a_virtualenv_that_poetry_no_longer_has_leaves_the_copy(project, box, po
         ("shop-1.0", {"dir_info": {}}, False),
     ],
 )
-def test_an_install_in_the_copy_stays_unless_it_hides_something(project, box, distribution, origin, stays):
+def test_a_package_installed_in_the_copy_is_kept_unless_it_shadows_something(project, box, distribution, origin, stays):
     site = virtualenv(box, project.root / ".venv")
     (site / "dep-1.0.dist-info").mkdir()
     folder = f"{site.relative_to(project.root)}/{distribution}.dist-info"
@@ -63,7 +63,7 @@ def test_a_program_that_was_removed_in_the_copy_comes_back(project, box):
     assert project.seen(".venv/bin/shop") == "base\n"
 
 
-def test_a_strict_editable_install_leads_into_the_copy(project, box):
+def test_a_strict_editable_install_points_into_the_copy(project, box):
     links = project.root / "build/__editable__.shop-1.0-py3-none-any"
     links.mkdir(parents=True)
     (links / "shop.py").symlink_to(project.root / "src/shop.py")
