@@ -7,8 +7,11 @@ answer the commands. Readers use the published state, and never wait. Start read
 Several hubs may share one journal in a database. Only one of them "leads", which means that it may write. The others
 stand by.
 
-Messages between agents are synced to disk just as claims are, because all events form one hash chain. An unsynced
-message would either have to stay hidden until the next claim, or be shown and then lost in a power cut.
+Every event is synced to disk before it is published, even a mere message between agents. Messages cannot skip the sync,
+because they form one hash chain with the claims. An unsynced message could be shown and then lost in a power cut,
+unless it stayed hidden until the next claim was synced.
+
+A code after "Spec:" names an invariant in docs/internals/invariants.md.
 """
 
 from __future__ import annotations
@@ -110,7 +113,7 @@ class Hub:
         self.batch_seconds = 0.0
         self.batches = [0] * (len(BATCH_BOUNDS_S) + 1)
         self._last_now = 0.0
-        # The number of the journal's last event at the time when this hub began to grant claims.
+        # An event number, not a time: the journal's last event when this hub began to grant claims.
         self.began_at = state.seq
         self._inbox: queue.SimpleQueue[Ticket | Snapshot | None] = queue.SimpleQueue()
         self._due = DueLeases(state)
@@ -122,7 +125,8 @@ class Hub:
         self._batches_since_compaction = 0
         # The id of a batch whose write has failed, and which may or may not be in the journal. '' if there is none.
         self._suspect_batch = ""
-        # A hub never leads a shared journal when it starts: the leader is another hub, or there is none.
+        # `_shared` is true if other hubs use this journal too. A hub never leads a shared journal when it starts, so
+        # `leads` shows which kind it is. `_behind` stays true until this hub leads and has reloaded the state.
         self._shared = self._behind = not journal.leads
         # The journal's term changes each time this hub becomes the leader.
         self._term = journal.term
@@ -148,7 +152,7 @@ class Hub:
     def behind(self) -> bool:
         """True if another hub may be the leader, so that `state` may be out of date.
 
-        Check this after you have built an answer from `state`.
+        Check this after you have built an answer from `state`, since another hub may take over while you build it.
         """
         return self._behind or not self._journal.leads
 
@@ -218,7 +222,8 @@ class Hub:
             )
             self.submit(ReanchorLeases(ahead_s=ahead_s))
         if live := self._state.names.live:
-            # Whoever was connected to the hub before is not connected to this one.
+            # `live` has the agent names that are bound to an open session. Those sessions were connected to the
+            # previous hub, and are not connected to this one.
             sessions = tuple((agent, bound.secret_sha256) for agent, bound in live.items())
             self.submit(EndSessions(sessions=sessions))
 

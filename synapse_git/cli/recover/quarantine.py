@@ -1,5 +1,6 @@
-"""The hidden commands ``quarantine list|show|apply``, for files that an earlier release has set aside.
+"""The hidden commands ``quarantine list|show|apply``, for files that an earlier synapse-git has set aside.
 
+Earlier versions reverted a write to a file that another agent had claimed, and kept the reverted content as an "entry".
 `recover` shows the same files.
 """
 
@@ -72,6 +73,7 @@ def apply(context: Context, name: str) -> None:
     It is refused if another agent holds the path.
     """
     entry = _find_entry(context, name)
+    # The reverted write was a deletion, so the entry has no content to put back.
     if entry.deleted:
         raise CheckoutError(f"in {entry.name} the file was gone. To take it away: rm {texts.shell_path(entry.path)}")
     _refuse_if_held(context, entry)

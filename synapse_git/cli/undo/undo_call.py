@@ -56,7 +56,10 @@ class UndoAnswer(NamedTuple):
 
 
 class UndoCall(NamedTuple):
-    """A client for undos and redos in the checkout of ``work``. Methods may raise `Refused` and `HubUnreachable`."""
+    """A client for undos and redos in one checkout. Methods may raise `Refused` and `HubUnreachable`.
+
+    ``work`` gives access to that checkout's files (``tree``) and to its edit history (``store``).
+    """
 
     context: Context
     work: Work
@@ -80,8 +83,8 @@ class UndoCall(NamedTuple):
         try:
             return self._send(route, {"root": root, **body})
         except HubUnreachable:
-            # The hub may have been killed while it was writing files. Its watchdog process cleans up too, but the
-            # user's next command must not have to wait for that.
+            # The hub may have been killed while it was writing files, so remove its temporary files and repair Git's
+            # index. Its watchdog process does that too, but the user's next command must not have to wait for it.
             with suppress(CheckoutError, OSError):
                 replacing.clean_up(self.work.store.folder, _CLEAN_UP_PATIENCE_S)
                 index.repair(self.work.tree, _CLEAN_UP_PATIENCE_S)
@@ -145,7 +148,10 @@ def _body(request: UndoRequest) -> dict[str, object]:
 
 
 def _outcome(answer: Mapping[str, Any]) -> UndoResult:
-    """Parse the hub's answer. A hub of an earlier release may send only the keys ``undone`` and ``left``."""
+    """Parse the hub's answer into an `UndoResult`, which documents the keys.
+
+    A hub of an earlier release may send only the keys ``undone`` and ``left``.
+    """
     done, preview = _rows(answer, "undone", Done), None
     if "patch" in answer:
         done, preview = [], Preview(done, repo_paths.to_bytes(repo_paths.from_wire(answer["patch"])))

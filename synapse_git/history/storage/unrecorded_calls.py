@@ -16,7 +16,10 @@ _FAILED_CALL = "unrecorded call"
 
 
 class _CallEnd(msgspec.Struct):
-    """The one field of a stored `file_writers.Call` that is needed here, so that commands need not load that module."""
+    """The one field of a stored `file_writers.Call` that is needed here.
+
+    Decoding into this class saves our command-line program the import of `file_writers`.
+    """
 
     ended: float = 0.0
 
@@ -34,6 +37,8 @@ def pending_since(store: Store) -> float | None:
 def note_failure(store: Store, agent: str, at: float) -> None:
     """Remember that the call that ``agent`` was running at the time ``at`` could not be recorded."""
     session = session_of(agent)
+    # The key is SESSION/TIME, so that `has_failed` can search by prefix. `SUBAGENT` is only the slash, which no
+    # session's name contains.
     store.put_fact(_FAILED_CALL, f"{session}{SUBAGENT}{at}", msgspec.msgpack.encode(at))
 
 

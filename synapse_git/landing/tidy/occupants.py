@@ -15,6 +15,7 @@ def people_still_in(invocation: LandContext, root: str) -> list[str]:
     which it visited, or when it runs `tidy` itself.
     """
     caller = invocation.caller
+    # The "people" in a worktree are the agents that work there.
     names = people_in(invocation, root)
     # The agents that have moved on to another worktree, and when each was last active in this one.
     away: dict[str, float] = {}
@@ -25,6 +26,7 @@ def people_still_in(invocation: LandContext, root: str) -> list[str]:
     def has_left(name: str) -> bool:
         session = KnownActors(caller.hub).get(name)
         task = agent_tasks.of(caller.hub, name)
+        # `places` has the checkouts in which the session was started. The first is its main directory.
         if name not in away or session is None or task is None or root in session.places[:1]:
             return False
         return name == caller.agent or not task.working or away[name] < task.turn_start

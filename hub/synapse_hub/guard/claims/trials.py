@@ -1,4 +1,8 @@
-"""Helpers that the checks of edits and of commits share. A `Trial` is one check of paths against the claims."""
+"""Helpers that the checks of edits and of commits share.
+
+A "claim" reserves paths for one agent, and the "hub" is the background server that grants claims. A "trial" is one
+check of paths against the claims; see `service.verdicts.Trial`.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,10 @@ def is_impostor(services: Services, agent: str, session: str) -> bool:
 
 
 def wait_for_feeds(services: Services, loop: EventLoop, namespace: str) -> None:
-    """Wait briefly for the team's claims, if this hub has just started or the project is moving to another hub."""
+    """Wait briefly for the team's claims, if this hub has just started or the project is moving to another hub.
+
+    The claims arrive through "feeds", the streams of updates from other machines' hubs.
+    """
     if is_shared(namespace):
         loop.wait(services.peer_feeds.wait_for_feeds(namespace))
 

@@ -75,6 +75,7 @@ class ConflictQuotes:
             contents = Contents(objects, attributes)
             their_version = on_disk(their_root, path) if their_root else contents.in_commit(change.tip, path)
             base = contents.read(contents.in_commit(change.base, path)) or b""
+            # With `like`, a file on disk gets the line endings that Git would give it in a commit on top of `base`.
             ours = contents.read(on_disk(here.root, path), like=base) or b""
             theirs = contents.read(their_version, like=base)
         if theirs is None:
@@ -89,6 +90,8 @@ def _rows(changes: Sequence[Hunk]) -> Iterator[str]:
     Each quoted line starts with its number, so it cannot be mistaken for the notice's own text.
     """
     for hunk in changes:
+        # `first` and `after` delimit the replaced lines of the base. `starts` is the hunk's position in their file. All
+        # three count from 0.
         if not hunk.text:
             yield f"(deletes {texts.count(hunk.after - hunk.first, 'line')} before line {hunk.starts + 1})"
         for number, line in enumerate(hunk.text, hunk.starts + 1):

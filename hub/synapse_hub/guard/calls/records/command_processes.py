@@ -41,14 +41,16 @@ class CommandProcesses:
     """The processes of one shell command line.
 
     Attributes:
-        spellings: copies of the call, one for each way in which its command may appear in the process table.
+        spellings: copies of the agent's tool call that runs the command line. Each has a different ``command`` text,
+            one for each way in which the command may appear in the process table.
         agent_pid: the PID of the agent program, or 0 if it is unknown.
         ran_since: when the first process started, in Unix seconds. It is None until a process is seen, and is reset to
             None after an exit.
     """
 
     def __init__(self, call: RunningCall, commands: Sequence[ShellCommand], agent_pid: int) -> None:
-        # The process table shows either the whole command line or, once it has replaced the shell, the last program.
+        # The process table shows the whole command line. But if the shell has replaced itself with the line's last
+        # program, the table shows only that program.
         last = [shlex.join(filter(None, command.words)) for command in commands[-1:]]
         self.spellings = [call._replace(command=_start_of(line)) for line in (call.command, *last)]
         self.agent_pid = agent_pid
@@ -75,6 +77,8 @@ class CommandProcesses:
             self._last_seen = time.time()
             return Exit.NONE
         has_lasted = self._last_seen - self._first_seen > _LASTING_S
+        # `is_child` means that the agent program started the process directly. Otherwise the parent may be a shell that
+        # stays open, and that starts more programs.
         return Exit.FINAL if has_lasted and all(process.is_child for process in self._running) else Exit.PARTIAL
 
     def start_over(self) -> None:
@@ -91,6 +95,8 @@ def find_processes(wanted: Collection[CommandProcesses], others: Collection[Comm
         by_spelling = {spelling: command for command in candidates for spelling in command.spellings}
         running = defaultdict(list)
         for process in other_processes.descendants(agent_pid, min(call.began for call in by_spelling)):
+            # A process can stand for a call only if it started after the call began, and its parent is the agent
+            # program or is older than the call.
             possible = [call for call in by_spelling if process.heads_tree_since(call.began)]
             if call := running_calls.best_match(possible, [process.command_line]):
                 running[by_spelling[call]].append(process)

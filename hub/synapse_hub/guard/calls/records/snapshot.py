@@ -21,7 +21,7 @@ class CallSnapshot(NamedTuple):
 
     Attributes:
         home: the checkout in which the command runs.
-        operations: for each git dir, the keys of the Git operations in progress, such as a rebase.
+        operations: for each git dir, a "key" that identifies each Git operation in progress, such as a rebase.
         processes: the running PIDs, or None unless the command may leave a process running.
     """
 
@@ -72,7 +72,8 @@ class CallSnapshot(NamedTuple):
         if not (head and self.head) or head == self.head or not os.path.isdir(self.home.root):
             return False
         moves = refs.head_log(self.home.git_dir, _MAX_HEAD_MOVES)
-        # The old HEAD and the commits made during the call do not count: their content was already in the files.
+        # Collect the commits whose content was in the files without a checkout: the old HEAD, and those that the
+        # command has made.
         known = [self.head]
         for move in takewhile(lambda move: move.commit != self.head, moves):
             if move.message.startswith("commit"):

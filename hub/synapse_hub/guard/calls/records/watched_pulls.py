@@ -34,9 +34,12 @@ def watch(ctx: CheckContext, findings: Iterable[Finding]) -> list[WatchedPull]:
     watched = []
     for finding in findings:
         move = finding.fact
+        # `spares_agents` means that the command merges or fast-forwards, and changes no file of another agent.
         if not isinstance(move, HeadMove) or not move.spares_agents or not move.at_work.agents:
             continue
+        # `move.update` describes the merge, and is set only if the merged branch is known.
         if move.update and (here := ctx.checkout(move.place.root)):
+            # `rights.LIVE` selects the other agents whose sessions have not ended.
             written_at = {path: files.written_at(f"{here.root}/{path}") for path in ctx.files_of(here, *rights.LIVE)}
             watched.append(WatchedPull(here, move, move.update.source, refs.head(here.git_dir), written_at))
     return watched
