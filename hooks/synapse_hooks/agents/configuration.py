@@ -30,7 +30,7 @@ _MODE = 0o644
 
 
 def content(harness: str, left_out: Collection[str] = ()) -> JsonHooks | Script:
-    """Return an object that knows our part of the configuration of ``harness``.
+    """Return an editor that can find, add and remove our hooks in the text of a configuration of ``harness``.
 
     The events in ``left_out`` get no hook.
     """
@@ -84,7 +84,7 @@ class Configuration:
     def __init__(self, harness: str, path: str, env: Mapping[str, str]) -> None:
         self.path = path
         self._harness = harness
-        self._content = content(harness)
+        self._editor = content(harness)
         # Write to a symbolic link's target, so that the link is not replaced.
         self._target = os.path.realpath(path)
         self._env = env
@@ -101,7 +101,7 @@ class Configuration:
         version.
         """
         try:
-            state = self._understood(self._content.state, self._read() or "")
+            state = self._with_path_in_errors(self._editor.state, self._read() or "")
             if state == "outdated" and self.missing_newer_events():
                 state = "installed"
         except CheckoutError as error:
@@ -132,7 +132,7 @@ class Configuration:
         return self._holds(self.wanted)
 
     def _holds(self, hooks: JsonHooks | Script) -> bool:
-        return self._understood(hooks.state, self._read() or "") == "installed"
+        return self._with_path_in_errors(hooks.state, self._read() or "") == "installed"
 
     @property
     def was_installed(self) -> bool:
@@ -158,10 +158,13 @@ class Configuration:
                 return launcher_changed
             text = self._read()
             before = self._without(text, record)
-            # Codex trusts each entry by its text and position, and silently skips an entry that has changed. Removing
-            # our entries and adding them again could also move the user's entries. So only append, if that is enough.
-            keeps_entries = self._understood(self._content.state, text or "") == "outdated" and self.only_lacks()
-            after = self._understood(self.wanted.put, (text if keeps_entries else before) or "")
+            # Codex runs a hook only if the user has trusted it, and remembers that by the entry's text and position. It
+            # silently skips an entry that has changed. Removing our entries and adding them again could also move the
+            # user's entries. So only append, if that is enough.
+            keeps_entries = (
+                self._with_path_in_errors(self._editor.state, text or "") == "outdated" and self.only_lacks()
+            )
+            after = self._with_path_in_errors(self.wanted.put, (text if keeps_entries else before) or "")
             self._remember({"before": before, "after": after})
             os.makedirs(os.path.dirname(self._target), exist_ok=True)
             self._write(text, after)
@@ -176,7 +179,7 @@ class Configuration:
         with hook_files.locked(os.path.dirname(self._record)):
             record = RECORD.read(self._record)
             text = self._read()
-            changed = self._understood(self._content.state, text or "") != "missing"
+            changed = self._with_path_in_errors(self._editor.state, text or "") != "missing"
             if changed:
                 self._write(text, self._without(text, record))
             files.remove(self._target + files.DRAFT)
@@ -198,20 +201,21 @@ class Configuration:
 
         If nobody has changed the file since the installation, the result is its earlier text, byte for byte.
         """
-        if text is None or self._understood(self._content.state, text) == "missing":
+        if text is None or self._with_path_in_errors(self._editor.state, text) == "missing":
             return text
         before: str | None = record.get("before")
         if text == record.get("after"):
             return before
         # The file existed before the installation, so keep it, however little is left in it.
         if before is not None:
-            return self._understood(self._content.cut, text)
-        return self._understood(self._content.take, text) or None
+            return self._with_path_in_errors(self._editor.cut, text)
+        # We created the file. Unlike `cut`, `take` returns '' if no setting or comment would be left.
+        return self._with_path_in_errors(self._editor.take, text) or None
 
-    def _understood(self, read: Callable[..., str], *arguments: Any) -> str:
-        """Call ``read``, and add the file's path to the message of any CheckoutError that it raises."""
+    def _with_path_in_errors(self, function: Callable[..., str], *arguments: Any) -> str:
+        """Call ``function``, and add the file's path to the message of any CheckoutError that it raises."""
         try:
-            return read(*arguments)
+            return function(*arguments)
         except CheckoutError as error:
             raise CheckoutError(f"{self.path}: {error}. Fix it; nothing was changed") from None
 
@@ -290,7 +294,9 @@ class Script:
         return self._wanted
 
     def cut(self, _text: str) -> str:
+        """Return the text without our hooks, which leaves nothing."""
         return ""
 
     def take(self, _text: str) -> str:
+        """Like `cut`. The two differ only in `JsonHooks`."""
         return ""

@@ -26,10 +26,10 @@ _MAX_LOGGED = 10_000
 
 
 class _SharedLine(NamedTuple):
-    """A claim's encoded line, which is the same for all peers except ``hosts``.
+    """A claim's encoded line, which can be sent to every peer that is not in ``hosts``.
 
-    ``hosts`` are the hubs whose agents the claim names. They need their own line, since they know those agents by other
-    names.
+    An agent's "host" is the hub on its machine. ``hosts`` has the hosts of the agents that appear in the claim. A host
+    knows its own agents under different names than other hubs do, so it needs a line of its own.
     """
 
     claim: Claim
@@ -89,6 +89,7 @@ class ClaimRelay:
         if shared and shared.claim is claim and peer not in shared.hosts:
             return shared.line
         line = encode_line(self._claimed(peer, claim))
+        # The `givers` are the earlier holders that have handed the task over.
         agents = [claim.owner, *(giver.owner for giver in claim.givers)]
         hosts = frozenset(map(self._team.names.host, agents))
         if peer not in hosts and peer in self._team.names.peers:
@@ -97,10 +98,12 @@ class ClaimRelay:
         return line
 
     def letters(self, peer: str, state: State, after: int) -> list[FeedMessage]:
-        """List the waiting messages for agents of ``peer`` whose numbers are greater than ``after``."""
+        """List the waiting messages ("letters") for agents of ``peer`` whose numbers are greater than ``after``."""
         if state.mail is not self._mail:
             self._mail, self._mail_by_host = state.mail, _by_host(state.mail)
-        return [self._letter(peer, message) for message in self._mail_by_host.get(peer, ()) if message.seq > after]
+        return [
+            self._feed_message(peer, message) for message in self._mail_by_host.get(peer, ()) if message.seq > after
+        ]
 
     def _claimed(self, peer: str, claim: Claim) -> Claimed:
         host = self._team.names.host(claim.owner)
@@ -108,7 +111,7 @@ class ClaimRelay:
         renamed = claim.renamed(lambda name: self._team.names.name_at(peer, name))
         return Claimed(host, msgspec.structs.replace(renamed, principal="", checkpoint=checkpoint))
 
-    def _letter(self, peer: str, message: Message) -> FeedMessage:
+    def _feed_message(self, peer: str, message: Message) -> FeedMessage:
         sent, names = message.sent, self._team.names
         sender = sent.sender if sent.sender == HUB_AGENT else names.name_at(peer, sent.sender)
         return FeedMessage(message.seq, sender, names.name_at(peer, sent.to or ""), sent.body)

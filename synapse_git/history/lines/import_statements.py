@@ -60,7 +60,7 @@ class Imported(NamedTuple):
         module: the module from which it is imported. Empty if ``path`` includes the module.
         path: the entry's text, prefixed with the groups around it. In ``use std::io::{Read}`` it is ``std::io::Read``.
         alias: the name that the entry gets in the file.
-        kind: a modifier of the statement, such as ``type``.
+        kind: a modifier of the statement, such as ``type``. For ``require('a').b``, it is the access ``.b``.
     """
 
     module: bytes
@@ -72,7 +72,8 @@ class Imported(NamedTuple):
 class Spelling(NamedTuple):
     """The position of an entry in the text of its statement, as byte offsets.
 
-    ``group`` has the opening braces around the entry, each with its prefix, such as ``std::io::{``.
+    For ``Read`` in ``use std::io::{Read}``, ``group`` is ``std::io::{``. If braces are nested, it joins all such
+    openings around the entry.
     """
 
     start: int
@@ -107,13 +108,13 @@ def read(texts: Sequence[bytes]) -> list[Statement]:
     """
     content = b"".join(texts)
     statements = []
-    row = counted = 0
+    row = previous_start = 0
     for start in re.finditer(_START, content):
         for form, pattern in _FORMS.items():
             match = re.compile(pattern + _END).match(content, start.end())
             if match and (entries := dict(_entries(form, match, start.start()))):
-                row += content.count(b"\n", counted, start.start())
-                counted = start.start()
+                row += content.count(b"\n", previous_start, start.start())
+                previous_start = start.start()
                 statements.append(Statement(row, content[start.start() : match.end()], entries))
                 break
     return statements
@@ -232,6 +233,8 @@ def _removed(text: bytes, start: int, end: int) -> bytes:
         if not rest_of_line[1]:  # the list has no trailing comma
             above = above.rstrip(b", \\")
         return above + after[rest_of_line.end() :]
+    # The entry is the first after `var`, `let` or a similar keyword, so remove the comma after it. In a chain of
+    # `require` calls, that comma may be on the next line.
     follows_keyword = before.strip() in line_matching.DECLARATIONS
     if follows_keyword and (comma := re.match(rb"\s*,\s*", after)):
         return before + after[comma.end() :]

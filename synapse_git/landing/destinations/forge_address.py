@@ -54,6 +54,8 @@ def of(common_dir: str, base_remote: str, target: Target, env: Mapping[str, str]
     Raises: CheckoutError.
     """
     repository = _repository(remotes.url(common_dir, base_remote), env)
+    # `target` is where the push went, which makes it the source of the pull request. If it is not tracked, Git does not
+    # fetch from that address, so the remotes do not show which repository has the branch.
     is_ambiguous = len(remotes.names(common_dir)) > 1 or not target.is_tracked
     return Address(target.name, repository, _repository(target.url, env), is_ambiguous)
 

@@ -1,8 +1,17 @@
 """Find out whose uncommitted lines an agent has staged, and object if the agent may not commit them.
 
-This applies only to agents whose hooks report their tool calls. `StagedLines` collects the owners of the lines, and
-`kept_out` and `objection` judge them. "Work" means uncommitted changes. The author's "partners" are the other agents on
-whose behalf it makes a joint commit.
+Agents that share a checkout also share its index, so one agent can easily commit another's work. Say Ana has edited
+a.py and is still working. Ben edits b.py, and runs `git commit -a`. `StagedLines` finds that Ana owns staged lines in
+a.py, `kept_out` lists that file, and `objection` objects to the whole commit. This applies only to agents whose hooks
+report their tool calls.
+
+"Work" means uncommitted changes, and its "owners" are agents or the user (`PERSON`). Each owner has a `Relation` to the
+commit's author, such as "idle" or "still working". The table in `rights` says what each relation permits.
+`rights.INHERITED` has the relations of work that was passed to the author, or that an earlier session left behind.
+
+`Author.picks_writers` is true if Git runs for `synapse-git commit`, which was told whose work to commit. Only that
+command makes "joint" commits, which also commit the work of other agents at their request. Those agents are the
+author's "partners".
 """
 
 from __future__ import annotations
@@ -41,31 +50,42 @@ class StagedLines:
         self._work = commit_lookups.committed(self._ctx, change.here, change.changed.paths, env)
 
     def with_holds(self) -> tuple[Commit, set[str]]:
-        """Return the staged changes to judge, and the files on which other agents' automatic claims are ignored.
+        """Return the staged work with the claims' holders added as owners, and the paths that are exempt from claims.
 
-        An agent gets an automatic claim by editing a file, so the claim only means that the agent has changes there. A
-        claim would block the commit outright. Instead, its holder is added to the file's owners, so that the user can
-        approve the commit. The claim still counts if the table in `rights` rules out any approval.
+        An agent gets an automatic claim on a file by editing it. A claim would block another agent's commit outright,
+        although an automatic one only means that its holder has changes in the file.
+
+        So the holder is treated as one more owner of the file, and the claim is ignored. The user can then approve the
+        commit. If no approval would allow committing that holder's work, the claim still counts.
+
+        The exempt paths are in the form that claims use, which `Checkout.spell` returns.
         """
         ctx, here, claims = self._ctx, self._change.here, self._ctx.claims
-        exempt_paths = self._shared_with_holders()
+        exempt_paths = self._exempt_paths_with_own_lines()
         if not claims.anybody_else(ctx.author, here):
             return self._work, exempt_paths
         files = {file.path: file for file in self._work.files}
         for path in self._change.changed.paths:
             if here.spell(path) in exempt_paths:
                 continue
+            # This is empty unless all of the others' claims on the file are automatic.
             holders = frozenset(map(ctx.holder, claims.holders_by_edits(ctx.agent, here, path)))
-            if holders and rights.of(max(holders).relation, Verb.COMMIT_BY_NAME) is not Permission.FINAL:
+            if not holders:
+                continue
+            # Owners sort by how well their work is protected. `FINAL` is a refusal that no approval overrides.
+            best_protected = max(holders)
+            can_be_approved = rights.of(best_protected.relation, Verb.COMMIT_BY_NAME) is not Permission.FINAL
+            if can_be_approved:
                 exempt_paths.add(here.spell(path))
                 file = files.get(path, StagedFile(path, frozenset()))
                 files[path] = file._replace(owners=file.owners | holders)
         return replace(self._work, files=tuple(files.values())), exempt_paths
 
-    def _shared_with_holders(self) -> set[str]:
-        """Return the claimed files in which the author or its partners also have lines to commit.
+    def _exempt_paths_with_own_lines(self) -> set[str]:
+        """Return the paths that are exempt from claims because the author or its partners have lines there too.
 
-        The paths are in the form that claims use.
+        In such a file, others' automatic claims protect only their own lines, provided that the settings allow sharing
+        the file and that the writers' lines can be separated. The paths are in the form that claims use.
         """
         ctx, here = self._ctx, self._change.here
         claims, recorder = ctx.claims, ctx.work.checkout(here).recorder
@@ -89,6 +109,8 @@ class StagedLines:
         commit_lookups.note_rebase_step(ctx, here, self._change.changed.paths)
         corrections = committed_corrections.describe(ctx, here, self._work, self._env)
         is_mixed = bool(ctx.partners) or _includes_others_work(self._work, self._change.author)
+        # Despite its name, `has_persons_work` covers other agents' work too. If the agent later tries to drop such a
+        # commit, the commit is protected as if it were the user's.
         ctx.authorship.expect_commit(here, has_persons_work=is_mixed, corrections=corrections, partners=ctx.partners)
 
     def remarks(self) -> list[str]:
@@ -97,19 +119,23 @@ class StagedLines:
         remarks = []
         if doubtful := [file.path for file in files if file.doubtful]:
             remarks.append(f"This commit includes changes in {phrases.paths(doubtful)} that may be the user's edits.")
-        named = [file.path for file in files if file.named and PERSON in file.owners and not file.shared]
-        if named and not self._change.author.picks_writers:
-            remarks.append(f"This commit includes the user's edits in {phrases.paths(named)}.")
+        # These files have the user's changes and none of the agent's (`shared`), but its command has `named` them.
+        users_paths = [file.path for file in files if file.named and PERSON in file.owners and not file.shared]
+        if users_paths and not self._change.author.picks_writers:
+            remarks.append(f"This commit includes the user's edits in {phrases.paths(users_paths)}.")
         return [*remarks, *_remarks_on_earlier_sessions(self._work)]
 
 
 def objection(hook: HookCall, change: ProposedChange, staged: Staged) -> Finding | None:
-    """Object to a commit that includes others' changes which the author is not free to commit."""
+    """Object to a commit that includes others' changes which the author is not free to commit.
+
+    The caller has stored the result of the function `kept_out` in ``staged.kept_out``.
+    """
     return Finding("", refusal_context.describe(hook, change, staged, {})) if staged.kept_out else None
 
 
 def kept_out(work: Commit) -> list[str]:
-    """List the files with others' changes that the author is not free to commit."""
+    """List the staged files that block the commit: they have others' changes that the author is not free to commit."""
     harms = objections.of_commit(work)
     return list(dict.fromkeys(harm.item for harm in harms if not rights.allows(harm.holder.relation, harm.verb)))
 
@@ -124,10 +150,12 @@ def _partners(sessions: Sessions, author: Author, here: Checkout) -> list[str]:
 
 
 def _includes_others_work(work: Commit, author: Author) -> bool:
-    """Return true if dropping this commit later would lose more than the agent's own changes."""
+    """Return true if the commit includes, or may include, work that does not count as the author's own."""
     owners = {owner for file in work.files for owner in file.owners}
+    # A `doubtful` change may be the user's. A live owner is another agent whose session has not ended.
     if any(file.doubtful for file in work.files) or any(owner.is_live or owner == PERSON for owner in owners):
         return True
+    # Inherited work counts as the author's own only if `synapse-git commit` has selected it.
     return not author.picks_writers and any(owner.relation in rights.INHERITED for owner in owners)
 
 

@@ -70,6 +70,7 @@ class ShellScope:
             return self.variables.get(_PARAMETERS if name == "*" else name)
         parameters = self.variables.get(_PARAMETERS)
         number = int(name[:9])
+        # An unknown parameter may expand to any number of words, so the positions of the later ones are unknown too.
         if parameters is None or not number or None in parameters[:number]:
             return None
         return parameters[number - 1 : number]

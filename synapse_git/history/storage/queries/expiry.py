@@ -1,4 +1,8 @@
-"""Find and delete expired rows in the tables of the edit history. Times are in Unix seconds."""
+"""Find and delete expired rows in the tables of the edit history. Times are in Unix seconds.
+
+The table ``entries`` has the recorded changes of files, and ``files`` has the latest state of each changed file.
+``periods`` has the times during which each worktree was recorded. ``facts`` has other values, by kind and key.
+"""
 
 from __future__ import annotations
 

@@ -17,15 +17,23 @@ def commits(here: Checkout, *revisions: str, missing: Literal["raise", "skip"] =
 
 
 def files_of(here: Checkout, *revisions: str, ancestors: bool = True) -> set[str]:
+    """Return the files that the commits change. Without ``ancestors``, a single revision means only that commit."""
     return set(commit_logs.paths(here.root, *revisions, limit=MAX_COMMITS, ancestors=ancestors))
 
 
 def integration_tips(line: LineRefs, besides: str, *more: str) -> list[str]:
-    """Return the commits into which the branch at the commit ``besides`` is likely to have been merged.
+    """Return the commits into which a branch is likely to have been merged.
 
     These are ``more``, and the tips of the current branch, of its base, and of the main branches.
+
+    Args:
+        line: the refs as they will be at this step of the agent's command line. ``line.present`` has them as they are
+            now.
+        besides: the branch's own commit, which is left out of the result.
     """
+    # A tip does not count if an earlier step of the command line moves its ref away from it.
     abandoned = line.abandoned_tips()
     likely = [tip for tip in merged_branches.likely_targets(line.present.root, besides) if tip not in abandoned]
+    # HEAD may be a commit that is yet to be made. Its `contents` are the existing commits whose changes it has.
     tips = [*more, *line.head.contents, *likely]
     return [tip for tip in dict.fromkeys(tips) if tip not in ("", besides)]
