@@ -1,4 +1,4 @@
-"""The tables of languages agree."""
+"""The table of parsed languages and the table of language families agree."""
 
 from synapse_git.languages import parsers
 from synapse_git.languages.families import FAMILIES

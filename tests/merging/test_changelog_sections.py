@@ -53,7 +53,7 @@ def listed(releases):
 
 
 def read_back(text):
-    """Return the headings and the entries of a file, which it recognizes only by the words that this test uses."""
+    """Parse a changelog into its headings and entries. Only the headings that this test uses are recognized."""
     headings, entries = [], []
     for line in text.split("\n"):
         word = line.removeprefix("Version").strip("#=*[]: ")
@@ -70,7 +70,7 @@ def read_back(text):
 
 
 def with_new_entries(releases, side, chance):
-    """Add entries to the first release. Some have a second line, which is the same for all."""
+    """Add random entries to the first release. Some get a second line, whose text is always the same."""
     (first, categories), *earlier = releases.items()
     sections = [(category, [*entries]) for category, entries in categories.items()]
     for number in range(chance.randint(1, 4)):
@@ -113,7 +113,7 @@ def test_no_entry_is_lost_doubled_or_moved(style):
 
 
 @pytest.mark.parametrize("style", STYLES)
-def test_a_release_that_one_side_or_both_have_made_is_a_conflict(style):
+def test_a_new_release_on_either_side_is_a_conflict(style):
     def text(releases):
         return written({**releases, "1.0": {"Added": ["- First"]}}, style, tight=False) + "\n"
 
@@ -151,7 +151,7 @@ def test_different_sections_are_both_kept_with_a_blank_line_between(top, rest):
     assert merged(top + rest, top + ours + rest, top + theirs + rest) == top + ours + theirs + rest
 
 
-def test_sections_with_one_title_stay_under_their_own_parents():
+def test_sections_with_the_same_title_stay_under_their_own_parents():
     def text(client, server):
         return f"## Unreleased\n\n### Client\n\n{client}### Server\n\n{server}{OLD}"
 
@@ -170,7 +170,7 @@ def test_headings_that_do_not_fit_together_are_a_conflict(ours, theirs):
     assert merged(OLD, ours + OLD, theirs + OLD) is None
 
 
-def test_a_side_that_converts_all_line_ends_is_a_conflict():
+def test_converting_all_line_endings_on_one_side_is_a_conflict():
     ours, theirs = (f"## Unreleased\n\n- {entry}\n\n{OLD}" for entry in "AB")
     assert merged("## Unreleased\n\n" + OLD, ours.replace("\n", "\r\n"), theirs) is None
 
@@ -183,6 +183,6 @@ def test_a_side_that_converts_all_line_ends_is_a_conflict():
         ("- A\n\nTo migrate:\n\n- rename it\n", "- B\n"),
     ],
 )
-def test_an_entry_that_goes_on_without_indentation_is_a_conflict(ours, theirs):
+def test_an_entry_with_unindented_continuation_lines_is_a_conflict(ours, theirs):
     top = "## Unreleased\n\n- Earlier\n"
     assert merged(f"{top}\n{OLD}", f"{top}{ours}\n{OLD}", f"{top}{theirs}\n{OLD}") is None

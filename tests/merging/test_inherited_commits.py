@@ -1,4 +1,4 @@
-"""Which of a branch's unmerged commits are inherited, and from where."""
+"""Finding the unmerged commits that a branch inherited from another branch, and that source branch."""
 
 import pytest
 
@@ -14,7 +14,7 @@ _CLONE = "git push -q origin --all; git clone -q ../o.git ../clone; cd ../clone"
 
 
 def unmerged(box, script, base="refs/heads/main"):
-    """Those of the branch on which ``script`` ends, by subject."""
+    """Run ``script``, commit on the branch where it ends, and return that branch's unmerged commits by subject."""
     where = "git rev-parse --path-format=absolute --git-common-dir HEAD main"
     ref = "git symbolic-ref -q HEAD || echo worktrees/w/HEAD"
     printed = box.done("sh", "-ec", f"{_SETUP}{script}; save mine; {where}; {ref}", cwd=box.init("shop"))
@@ -55,7 +55,7 @@ def unmerged(box, script, base="refs/heads/main"):
         (f"git branch upper; {_CLONE}; git switch -q feature", None),
     ],
 )
-def test_a_commit_is_inherited_only_from_a_start_that_had_it(box, script, source):
+def test_a_commit_is_inherited_only_if_the_branch_started_from_it(box, script, source):
     commits = unmerged(box, script)
     half = commits.pop("half")
     assert (half.source and half.source.short) == source
@@ -72,7 +72,8 @@ def test_a_commit_is_inherited_only_from_a_start_that_had_it(box, script, source
         ("move_main; git rebase -q main; git push -q origin HEAD:main", ""),
     ],
 )
-def test_a_commit_counts_as_dropped_unless_it_was_made_on_the_branch(box, script, dropped_by):
+def test_a_commit_force_pushed_off_main_is_dropped_unless_made_here(box, script, dropped_by):
+    """A commit that was made on the branch itself does not count as dropped."""
     assert unmerged(box, f"{script}; git push -qf origin main")["half"].dropped_by == dropped_by
 
 
@@ -89,6 +90,6 @@ def test_a_commit_counts_as_dropped_unless_it_was_made_on_the_branch(box, script
         ("echo public >half.txt; git commit -qa --amend --no-edit; git push -q origin feature", False),
     ],
 )
-def test_a_commit_counts_as_pushed_only_while_its_branch_has_that_change_on_both_sides(box, script, is_pushed):
+def test_a_commit_is_pushed_only_if_its_source_has_it_locally_and_remotely(box, script, is_pushed):
     half = unmerged(box, f"git branch fix; {script}; git switch -q fix", "refs/remotes/origin/main")["half"]
     assert (half.source.short, half.is_pushed) == ("feature", is_pushed)

@@ -1,4 +1,7 @@
-"""Which resolved files equal one side of their conflict, and lack what had merged cleanly."""
+"""Detecting conflicts that were resolved by taking one side's whole file.
+
+Such a file lacks the other side's changes that had merged cleanly.
+"""
 
 import os
 import subprocess
@@ -43,12 +46,12 @@ def test_a_stash_that_replaces_the_committed_file_is_found(tmp_path):
     assert found(tmp_path, f"{POP}; {THEIRS}") == [("a b", 2)]
 
 
-def test_a_side_may_be_taken_if_the_other_changed_only_the_conflicting_lines(tmp_path):
+def test_taking_a_side_is_allowed_if_no_clean_change_is_lost(tmp_path):
     assert found(tmp_path, f"git merge side; {OURS}", low="18") == []
 
 
 @pytest.mark.parametrize("resolution", ["true", f"{OURS}; put 18 low; git add .", "git rm -qf 'a b'"])
-def test_a_file_that_equals_no_side_passes(tmp_path, resolution):
+def test_a_file_that_equals_neither_side_is_not_reported(tmp_path, resolution):
     assert found(tmp_path, f"git merge side; {resolution}") == []
 
 

@@ -1,4 +1,4 @@
-"""The pure core under a state machine: decided, and stored as the journal stores it."""
+"""The base class of state machines that run the hub's pure core without a hub or a database."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from synapse_hub.journal.rows_and_snapshots import GENESIS, Record, seal
 
 
 class CoreMachine(RuleBasedStateMachine):
-    """Drives `decide` and `apply`; every event also goes through its row in the journal and back."""
+    """Drives `decide` and `apply`. Each event is encoded as a journal row and decoded before it is applied."""
 
     def __init__(self) -> None:
         super().__init__()

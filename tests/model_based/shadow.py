@@ -1,6 +1,8 @@
-"""What the claim family must do, told a second time: dictionaries and tuples, no index, nothing of the product.
+"""Independent models of the hub's rules for claims (`Shadow`) and for messages (`Talk`).
 
-Imports neither the decisions nor the scope algebra, so that the two can disagree.
+The state machines send each request to both the hub's core and a model, and compare the results. The models use only
+plain dictionaries, lists and tuples, without indexes. They import neither the product's decisions nor its scope
+algebra, so a bug there shows as a disagreement.
 """
 
 from __future__ import annotations
@@ -12,7 +14,7 @@ Parts = tuple[str, ...]
 
 
 def parts(path: str) -> Parts:
-    """``a/b`` as ("a", "b"); the root as ()."""
+    """Split a path: ``a/b`` becomes ("a", "b"), and the root becomes ()."""
     return tuple(path.split("/")) if path else ()
 
 
@@ -24,9 +26,11 @@ def overlapping(a: Parts, b: Parts) -> bool:
 
 @dataclass(frozen=True)
 class Lease:
-    """A claim as the model sees it. ``paths``: never empty, the whole tree is {()}.
+    """A claim as the model sees it.
 
-    ``grants``: the epoch and paths of each grant since it began.
+    Attributes:
+        paths: Never empty. The whole tree is {()}.
+        grants: The epoch and paths of each grant since the claim began.
     """
 
     owner: str
@@ -42,7 +46,7 @@ class Lease:
     grants: tuple[tuple[int, frozenset[Parts]], ...] = ()
 
     def since(self, path: Parts) -> float:
-        """The epoch from which it has had all of ``path`` without a break; infinity if it lacks it."""
+        """Return the epoch since which the lease has continuously held all of ``path``, or else infinity."""
         found = float("inf")
         for epoch, paths in reversed(self.grants):
             if not any(path[: len(held)] == held for held in paths):
@@ -53,7 +57,11 @@ class Lease:
 
 @dataclass
 class Shadow:
-    """The expected registry, and what each request must come to."""
+    """The expected registry of claims.
+
+    A method for a request returns the expected reason for refusing it. If the request must be granted, the method
+    applies it to the model and returns ''.
+    """
 
     leases: dict[tuple[str, str], Lease] = field(default_factory=dict)
     kept: dict[tuple[str, str], object] = field(default_factory=dict)
@@ -61,11 +69,11 @@ class Shadow:
     epoch: int = 0
 
     def live(self, now: float) -> dict[tuple[str, str], Lease]:
-        """What is held at ``now``: a lease at its end is over."""
+        """Return the leases that are live at ``now``. A lease that ends exactly then has expired."""
         return {key: lease for key, lease in self.leases.items() if lease.ends > now}
 
     def blockers(self, agent: str, ns: str, tree: str, paths: frozenset[Parts], now: float) -> set[tuple[str, str]]:
-        """Live claims of others in that tree that overlap."""
+        """Return the keys of other agents' live claims in ``tree`` that overlap ``paths``."""
         return {
             key
             for key, lease in self.live(now).items()
@@ -86,7 +94,7 @@ class Shadow:
         add: bool,
         epoch: int | None = None,
     ) -> str:
-        """'' if it must be granted (and is, here), else the reason it must be refused for."""
+        """Take or renew a claim. Return the reason for refusal, or ''."""
         held = self.live(now).get(key)
         if held and held.owner != agent:
             return "LEASE_LIVE"
@@ -136,7 +144,7 @@ class Shadow:
         return ""
 
     def fenced(self, now: float, agent: str, key: tuple[str, str], epoch: int | None, force: bool = False) -> str:
-        """'' if ``agent`` may act on the lease, else why not."""
+        """Return the reason why ``agent`` may not act on the lease, or '' if it may."""
         held = self.live(now).get(key)
         if held is None:
             return "NOT_HELD"
@@ -147,7 +155,7 @@ class Shadow:
         return ""
 
     def release(self, now: float, agent: str, key: tuple[str, str], epoch: int | None, force: bool) -> str:
-        """As `claim`. Only what was taken away leaves its checkpoint behind."""
+        """Release a claim. Its checkpoint is kept only if the release is forced."""
         if refused := self.fenced(now, agent, key, epoch, force):
             return refused
         lease = self.leases.pop(key)
@@ -158,7 +166,7 @@ class Shadow:
     def update(
         self, now: float, agent: str, key: tuple[str, str], epoch: int | None, version: int | None, status: str
     ) -> str:
-        """As `claim`."""
+        """Set a claim's status, and increment its version."""
         if refused := self.fenced(now, agent, key, epoch):
             return refused
         held = self.leases[key]
@@ -168,14 +176,17 @@ class Shadow:
         return ""
 
     def checkpoint(self, now: float, agent: str, key: tuple[str, str], epoch: int | None, data: object) -> str:
-        """As `claim`."""
+        """Store ``data`` as a claim's checkpoint."""
         if refused := self.fenced(now, agent, key, epoch):
             return refused
         self.leases[key] = replace(self.leases[key], checkpoint=data)
         return ""
 
     def handoff(self, now: float, agent: str, key: tuple[str, str], epoch: int | None, to: str) -> str:
-        """As `claim`. The recipient pays, under the principal last seen for it, else the giver's."""
+        """Hand a claim to the agent ``to``.
+
+        The claim then counts against the quota of the recipient's last known principal, or else the giver's.
+        """
         if refused := self.fenced(now, agent, key, epoch):
             return refused
         held = self.leases[key]
@@ -195,13 +206,17 @@ class Shadow:
         return ""
 
     def touch(self, now: float, agent: str) -> None:
-        """Activity: a lease of which less than three quarters are left starts anew; nothing else moves."""
+        """Model a heartbeat: renew each of the agent's leases that has less than three quarters left."""
         for key, lease in self.live(now).items():
             if lease.owner == agent and lease.ends - now < 0.75 * lease.ttl:
                 self.leases[key] = replace(lease, ends=now + lease.ttl)
 
     def conflicts(self, now: float, agent: str, ns: str, tree: str, path: str) -> set[tuple[str, str]]:
-        """Who holds ``path`` against ``agent``, in the tree or, unless it came later, in the namespace's shared one."""
+        """Return the keys of the claims that block ``agent`` from changing ``path``.
+
+        These are other agents' claims in ``tree`` and in the namespace's shared tree. A shared claim does not count if
+        the agent's own claim came first.
+        """
         wanted = parts(path)
         found = self.blockers(agent, ns, tree, frozenset({wanted}), now)
         own = [lease for key, lease in self.live(now).items() if (key[0], lease.owner, lease.tree) == (ns, agent, tree)]
@@ -220,7 +235,12 @@ MONTH = 30 * DAY
 
 @dataclass(frozen=True)
 class Said:
-    """A message by its number; ``to`` None: to everyone; ``about``: of the hub's own."""
+    """A message in the model.
+
+    Attributes:
+        to: The recipient, or None for a broadcast.
+        about: The subject of a notice from the hub itself.
+    """
 
     seq: int
     at: float
@@ -232,10 +252,11 @@ class Said:
 
 @dataclass
 class Talk:
-    """Who has what to read, and what the board shows: plain lists, looked through from end to end.
+    """The expected inboxes, notes and offers, as plain lists that are searched linearly.
 
-    ``bounds``: how many messages to all, letters in a box, letters in all, notices in a box, notes of a task, of an
-    agent, in all, and offers are kept.
+    Attributes:
+        bounds: How many of each are kept: broadcasts, direct messages per mailbox, direct messages in total, notices
+            per mailbox, notes per task, notes per agent, notes in total, and offers.
     """
 
     bounds: tuple[int, int, int, int, int, int, int, int]
@@ -250,7 +271,7 @@ class Talk:
         return [one for one in self.said if one.to and one.sender != self.hub and to in (None, one.to)]
 
     def send(self, seq: int, now: float, sender: str, to: str | None, body: str) -> str:
-        """'' if it must be taken (and is, here), else the reason it must be refused for."""
+        """Store a message and return '', or return the expected reason for refusing it."""
         chat, box, letters, *_ = self.bounds
         if to is not None:
             fresh = [one for one in self._letters() if one.at > now - MONTH]
@@ -264,7 +285,10 @@ class Talk:
         return ""
 
     def notify(self, seq: int, now: float, to: str, about: str) -> bool:
-        """Must the hub tell ``to``? Once in ten minutes; the newest of its notices stay."""
+        """Store a notice for ``to``, and return true if the hub must send it.
+
+        The same notice is sent at most once in ten minutes. A full mailbox drops its oldest notices.
+        """
         if self.told.get((to, about), -1e18) > now - 600.0:
             return False
         self.told[to, about] = now
@@ -276,13 +300,13 @@ class Talk:
         return True
 
     def acknowledge(self, agent: str, seq: int, newest: int) -> int:
-        """The watermark that it comes to."""
+        """Mark the agent's messages up to ``seq`` as read, and return its new watermark."""
         self.marks[agent] = max(self.marks.get(agent, 0), min(seq, newest))
         self.said = [one for one in self.said if one.to != agent or one.seq > self.marks[agent]]
         return self.marks[agent]
 
     def waiting(self, agent: str, now: float, after: int = 0) -> list[int]:
-        """The numbers of what ``agent`` has to read."""
+        """Return the sequence numbers of the agent's unread messages."""
         after = max(after, self.marks.get(agent, 0))
         return [
             one.seq
@@ -291,7 +315,7 @@ class Talk:
         ]
 
     def note(self, now: float, agent: str, task: str, text: str) -> None:
-        """Kept, unless the agent said just that last."""
+        """Store a note, unless it repeats the agent's last note."""
         own = [one for one in self.notes if one[1] == agent]
         if own and own[-1][2:] == (task, text):
             return
@@ -307,10 +331,10 @@ class Talk:
             self.notes.remove(one)
 
     def offer(self, now: float, agent: str, name: str, ttl: float) -> None:
-        """Listed from now on, instead of an earlier one of that name."""
+        """Store an offer. It replaces the agent's earlier offer of the same name."""
         kept = [one for one in self.offers if one[1] > now and one[2:] != (agent, name)]
         self.offers = [*kept, (now, now + ttl, agent, name)][-self.bounds[7] :]
 
     def listed(self, now: float) -> list[tuple[float, float, str, str]]:
-        """What is on offer."""
+        """Return the offers that have not expired."""
         return [one for one in self.offers if one[1] > now]

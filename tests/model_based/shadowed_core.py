@@ -31,7 +31,7 @@ AGENTS = st.sampled_from(["ana", "ben", "cyd"])
 PRINCIPALS = st.sampled_from(["uid:1", "uid:2"])
 KEYS = st.tuples(st.sampled_from(["", "acme"]), st.sampled_from(["t1", "t2", "t3", "t4"]))
 TREES = st.sampled_from(["", "wt:1", "wt:2"])
-# Prefixes of each other as text but not as paths, and the other way round.
+# Some of these are prefixes as text but not as paths ("a" and "ab"). Others are real parents ("a" and "a/b").
 PATHS = st.sampled_from(["", "a", "a/b", "a/b/c", "ab", "a-b", "ab/c", "b", "b/a", "c"])
 SCOPES = st.none() | st.lists(PATHS, max_size=3, unique=True)
 EPOCHS = st.sampled_from(["none", "none", "current", "stale"])
@@ -39,7 +39,10 @@ TTLS = st.sampled_from([30.0, 60.0, 600.0, None])
 
 
 class CoreMachine(RuleBasedStateMachine):
-    """Drives `decide` and `apply`; every event also goes through its row in the journal and back."""
+    """Sends random claim commands to both the core and the `Shadow` model, and compares the results.
+
+    Each event is encoded as a journal row and decoded before it is applied.
+    """
 
     def __init__(self) -> None:
         super().__init__()
@@ -66,6 +69,7 @@ class CoreMachine(RuleBasedStateMachine):
         return outcome
 
     def check(self, outcome: Outcome, expected: str) -> None:
+        """Assert that ``outcome`` is a refusal for the reason ``expected``, or a success if that is ''."""
         assert (outcome.reason if isinstance(outcome, Refusal) else "") == expected
 
     @rule(
@@ -107,7 +111,7 @@ class CoreMachine(RuleBasedStateMachine):
 
     @rule(agent=AGENTS, key=KEYS, given=EPOCHS, data=st.sampled_from([1, "two", None]))
     def checkpoint(self, agent: str, key: Any, given: str, data: Any) -> None:
-        """INV-CR-3: saved with the claim; `the_registry_is_the_model_s` sees it come back."""
+        """INV-CR-3: a checkpoint is saved with the claim. `claims_match_the_model` checks that it comes back."""
         epoch = self.epoch_for(key, given)
         expected = self.shadow.checkpoint(self.now, agent, key, epoch, data)
         command = SaveCheckpoint(agent=agent, namespace=key[0], task_id=key[1], epoch=epoch, data=data)
@@ -122,7 +126,7 @@ class CoreMachine(RuleBasedStateMachine):
 
     @rule(agent=AGENTS)
     def heartbeat(self, agent: str) -> None:
-        """Activity moves the expiry and nothing else."""
+        """A heartbeat extends the expiry and changes nothing else."""
         self.shadow.touch(self.now, agent)
         outcome = self.do(Heartbeat(agent=agent))
         assert isinstance(outcome, Decided)
@@ -139,13 +143,13 @@ class CoreMachine(RuleBasedStateMachine):
 
     @rule()
     def sweep(self) -> None:
-        """INV-LL-2: writing expiries down changes nothing that anyone can see."""
+        """INV-LL-2: recording the expired claims changes nothing that a client can see."""
         self.do(ExpireDue(tasks=tuple(sorted(self.state.claims))))
         assert all(claim.live(self.now) for claim in self.state.claims.values())
 
     @rule(agent=AGENTS, key=KEYS, paths=SCOPES, idem=st.sampled_from(["k1", "k2"]))
     def keyed(self, agent: str, key: Any, paths: Any, idem: str) -> None:
-        """INV-CR-1: a key that was answered answers the same again and does nothing."""
+        """INV-CR-1: a request with an already answered idempotency key has no further effect."""
         command = take(agent, "uid:1", key, None, paths, 60.0, False)
         sent = Keyed(sender=f"uid:1/{agent}", verb="claim", key=idem, digest=repr((key, paths)), command=command)
         known = self.state.answers.get((sent.sender, sent.verb, idem))
@@ -163,7 +167,7 @@ class CoreMachine(RuleBasedStateMachine):
     @precondition(lambda self: self.last_keyed is not None)
     @rule()
     def retry(self) -> None:
-        """INV-CR-1: a retry applies once; a refusal is decided anew, which `keyed` covers."""
+        """INV-CR-1: a retry replays the first answer. A refused request is decided anew, which `keyed` tests."""
         assert self.last_keyed is not None
         sent, first = self.last_keyed
         if isinstance(first, Decided):
@@ -182,6 +186,7 @@ class CoreMachine(RuleBasedStateMachine):
         assert verdict.unclaimed == [path for path in paths if not self.covered(agent, namespace, tree, path)]
 
     def covered(self, agent: str, namespace: str, tree: str, path: str) -> bool:
+        """Return true if one of the agent's own live claims includes ``path``."""
         wanted = parts(path)
         return any(
             lease.owner == agent
@@ -193,7 +198,7 @@ class CoreMachine(RuleBasedStateMachine):
     @precondition(lambda self: len(self.shadow.live(self.now)) < 20)
     @rule(principal=PRINCIPALS, owner=AGENTS)
     def fill(self, principal: str, owner: str) -> None:
-        """INV-ME-5: up to the cap under changing names, so that what follows meets it."""
+        """INV-ME-5: fill a principal's quota under different agent names, so that later steps hit the cap."""
         for number in range(CAP + 1):
             key = ("fill", f"{principal}-{number}")
             expected = self.shadow.claim(self.now, f"{owner}{number}", principal, key, f"wt:f{number}", [], 30.0, False)
@@ -215,12 +220,12 @@ class CoreMachine(RuleBasedStateMachine):
 
     @invariant()
     def no_two_owners_overlap(self) -> None:
-        """INV-ME-2: no different-owner conflicting live pair, ever."""
+        """INV-ME-2: live claims of different agents never conflict."""
         for key, lease in self.shadow.live(self.now).items():
             assert not self.shadow.blockers(lease.owner, key[0], lease.tree, lease.paths, self.now)
 
     def teardown(self) -> None:
-        """At the end everything expires, and the rows alone tell the same state (INV-RR-1)."""
+        """Check that replaying the rows gives the same state (INV-RR-1), and that every claim then expires."""
         assert apply_all(State(), (row.event() for row in self.rows)) == self.state
         self.now += 10_000.0
         self.do(ExpireDue(tasks=tuple(sorted(self.state.claims))))
@@ -230,7 +235,7 @@ class CoreMachine(RuleBasedStateMachine):
 
 
 def seen(claim: Claim) -> tuple[Any, ...]:
-    """A claim as far as the model knows it."""
+    """Return the fields of a claim that the model also has."""
     return (
         claim.owner, claim.principal, claim.worktree, claim.lease_expires_at,
         claim.epoch, claim.version, claim.status, claim.checkpoint,
@@ -240,7 +245,7 @@ def seen(claim: Claim) -> tuple[Any, ...]:
 def take(
     agent: str, principal: str, key: Any, tree: Any, paths: Any, ttl: float | None, add: bool, epoch: int | None = None
 ) -> TakeClaim:
-    """The command, its paths declared as the wire's side does it: ``()`` where any is the root."""
+    """Build a `TakeClaim`. As in a request to the hub, paths that include the root become ``()``."""
     declared = None if paths is None else () if "" in paths else tuple(sorted(paths))
     return TakeClaim(
         agent=agent, principal=principal, namespace=key[0], task_id=key[1],

@@ -1,6 +1,7 @@
-"""A state machine of shared and plain claims in several worktrees.
+"""A state machine that checks how shared claims interact with plain claims in several worktrees.
 
-Its oracle knows no paths, epochs or trees. It notes for each file when each task got it, and asks who can commit it.
+A shared claim applies to every worktree, and a plain claim to only one. The oracle does not use the product's path
+matching or epochs. It records when each task got each file, and derives from that who may commit the file.
 """
 
 from dataclasses import dataclass, replace
@@ -21,7 +22,8 @@ SHARED = ""
 WORKTREES = ("wt:1", "wt:2")
 AGENTS = ("ana", "ana/1", "ben", "cyd")
 SAME_SESSION = {("ana", "ana/1"), ("ana/1", "ana"), *((agent, agent) for agent in AGENTS)}
-# What can be typed, and its files. Nobody types `src/c`, so `src` is more than `src/a` and `src/B`.
+# The paths that can be claimed, and the files that each includes. Nobody claims `src/c` directly, so `src` is more than
+# `src/a` and `src/B` together.
 FILES_OF = {
     "src/a": {"src/a"},
     "src/B": {"src/B"},
@@ -35,7 +37,12 @@ MOSTLY = st.sampled_from([True, True, True, False])
 
 @dataclass(frozen=True)
 class Task:
-    """``files``: when it got each. ``heeds``: whether each of its requests had the field."""
+    """A claim as the oracle sees it.
+
+    Attributes:
+        files: For each file, the tick at which the task got it.
+        heeds: Whether each of its requests had set ``heeds_shared``.
+    """
 
     owner: str
     tree: str
@@ -57,14 +64,19 @@ class SharedClaimsMachine(RuleBasedStateMachine):
         return isinstance(outcome, Decided)
 
     def held(self, data):
+        """Draw the name of a live task."""
         return data.draw(st.sampled_from(sorted(self.tasks)))
 
     def first_got(self, owner, tree, file, tick):
-        """In a worktree, a grant counts from when any of its agent's tasks there got the file."""
+        """Return the tick from which a grant counts.
+
+        In a worktree, that is the earliest tick at which any of the agent's tasks there got the file.
+        """
         own = [task for task in self.tasks.values() if (task.owner, task.tree) == (owner, tree) and tree != SHARED]
         return min([tick, *(task.files[file] for task in own if file in task.files)])
 
     def take(self, name, owner, tree, typed, *, add, heeds):
+        """Request a claim, and assert that it is granted exactly if the oracle finds its files free."""
         before, tick = self.tasks.get(name), next(self.ticks)
         had = before.files if before else {}
         files = set().union(*(FILES_OF[path] for path in typed), had if add else ())
@@ -109,7 +121,7 @@ class SharedClaimsMachine(RuleBasedStateMachine):
     @precondition(lambda self: self.tasks)
     @rule(data=st.data(), to=st.sampled_from(AGENTS))
     def hand_off(self, data, to):
-        """It is refused only if two agents would hold one file in a tree, or if it would stop a commit."""
+        """A handoff to another agent is refused only if two agents would share a file, or a commit be blocked."""
         name = self.held(data)
         task = self.tasks[name]
         after = self.tasks | {name: replace(task, owner=to, ends=self.now + 60)}
@@ -165,7 +177,11 @@ class SharedClaimsMachine(RuleBasedStateMachine):
 
 
 def stopped(tasks):
-    """List the pairs of a claim that was asked for with the field, and a stranger's earlier shared claim."""
+    """Return the pairs of a plain claim and a shared claim that would block its commit.
+
+    The plain claim was requested with ``heeds_shared``. The shared claim belongs to another session, and got one of the
+    same files earlier.
+    """
     pairs = set()
     for (name, plain), (other, shared) in product(tasks.items(), repeat=2):
         is_pair = plain.tree != SHARED and any(plain.heeds) and shared.tree == SHARED

@@ -1,4 +1,7 @@
-"""The pure core against the shadow model, step by step, in both directions."""
+"""Runs the state machines that compare the hub's pure core with models of claims.
+
+After each step, the core must have granted what the model grants, and refused what the model refuses.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The real hub on a real journal against the shadow model: every verb, waiting, failed appends, restarts, crashes."""
+"""Compares the real hub, on a real journal, with the shadow model.
+
+Besides the claim commands, the steps include waiting claims, failed journal appends, restarts and crashes.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,7 @@ _FILES = ("journal.mark", "journal.db", "journal.db-wal")
 
 
 class ShakyStore(SqliteStore):
-    """Raises at the next append, before or after the rows are committed, once."""
+    """A store whose next append raises once, "before" or "after" the rows are committed, as ``fail`` says."""
 
     fail = ""
 
@@ -45,7 +48,7 @@ class ShakyStore(SqliteStore):
 
 
 class Asleep:
-    """A claim that waits, as the model knows it: what it asks, how long, and where its answer will come."""
+    """A waiting claim in the model: its command, its deadline, and the queue that receives its answer."""
 
     def __init__(self, command: TakeClaim, until: float) -> None:
         self.command = command
@@ -54,7 +57,7 @@ class Asleep:
 
 
 class HubMachine(CoreMachine):
-    """Inherits the verbs and what they must come to. The clock stands still within a step."""
+    """Runs the rules of `CoreMachine` against a real hub. The clock stands still within a step."""
 
     def __init__(self) -> None:
         self.scratch = TemporaryDirectory(prefix="machine-")
@@ -76,10 +79,10 @@ class HubMachine(CoreMachine):
 
     @state.setter
     def state(self, _: State) -> None:
-        """The hub has its own."""
+        """Ignore the assignment in the base class, since the hub owns the state."""
 
     def do(self, command: Command) -> Outcome:
-        """Have it done, and everyone served who waited for it."""
+        """Run a command on the hub, and let the hub serve the claims that waited for it."""
         before = self.living()
         answered = self.rig.hub.transact(command)
         assert answered.now == self.now, "an answer was decided at another time than it says"
@@ -106,12 +109,18 @@ class HubMachine(CoreMachine):
         return {key: claim for key, claim in self.state.claims.items() if claim.live(self.now)}
 
     def settle(self) -> None:
-        """Two rounds of the writer: what the first one swept, and whom it served, is done when the second answers."""
+        """Wait until the hub has expired the due claims and served the waiters.
+
+        This takes two rounds of the writer: the first one's work is complete when the second one answers.
+        """
         for _ in range(2):
             self.rig.hub.transact(ExpireDue(tasks=()))
 
     def serve(self) -> None:
-        """What the hub must have done for those who wait: tried them in order of arrival until nothing moved."""
+        """Check the hub's answers to waiting claims.
+
+        The model times out the overdue ones, and retries the others in order of arrival until none is granted.
+        """
         for one in [one for one in self.waiting if one.until <= self.now]:
             self.woken(one, "SCOPE_CONFLICT", "LEASE_LIVE")
         moved = True
@@ -124,6 +133,7 @@ class HubMachine(CoreMachine):
                     moved = moved or not expected
 
     def woken(self, one: Asleep, *reasons: str) -> None:
+        """Assert that a waiting claim was answered with one of ``reasons``, where '' is a grant."""
         self.waiting.remove(one)
         outcome = one.answers.get(timeout=10).outcome
         assert (outcome.reason if isinstance(outcome, Refusal) else "") in reasons
@@ -131,7 +141,7 @@ class HubMachine(CoreMachine):
             self.note_epochs(outcome)
 
     def expect(self, c: TakeClaim) -> str:
-        """What the model makes of a claim, now."""
+        """Apply a claim to the model, and return the expected reason for refusal, or ''."""
         paths = None if c.paths is None else list(c.paths)
         key = (c.namespace, c.task_id)
         return self.shadow.claim(self.now, c.agent, c.principal, key, c.worktree, paths, c.ttl_s, c.add, c.epoch)
@@ -151,7 +161,7 @@ class HubMachine(CoreMachine):
 
     @rule(agent=AGENTS, key=KEYS, given=st.sampled_from(["none", "current", "stale"]), force=st.booleans())
     def release(self, agent: str, key: Any, given: str, force: bool) -> None:
-        """INV-EF-2. What it frees goes to whoever waited first."""
+        """INV-EF-2. The freed paths go to the claim that has waited longest."""
         super().release(agent, key, given, force)
 
     @precondition(lambda self: len(self.waiting) < 4)
@@ -160,7 +170,10 @@ class HubMachine(CoreMachine):
         seconds=st.sampled_from([5.0, 100.0, 1000.0]),
     )  # fmt: skip
     def wait_for(self, key: Any, tree: str, paths: list[str], seconds: float) -> None:
-        """Granted at once, refused for good, or asleep until something frees. Each waiter is a newcomer: no circles."""
+        """Submit a claim that may wait. It is granted at once, refused for good, or waits for a release.
+
+        Each waiter is a new agent, so waiters cannot deadlock.
+        """
         self.arrivals += 1
         asked = take(f"newcomer {self.arrivals}", "uid:3", key, tree, paths, 60.0, False)
         one = Asleep(asked, self.now + seconds)
@@ -175,7 +188,7 @@ class HubMachine(CoreMachine):
         restarted=st.booleans(),
     )  # fmt: skip
     def fail_and_retry(self, agent: str, principal: str, key: Any, paths: Any, how: str, restarted: bool) -> None:
-        """INV-JA-2, INV-CR-1: an append that raised is "unknown"; the retry by key applies once, whatever happened."""
+        """INV-JA-2, INV-CR-1: after a failed append the result is "unknown", and a keyed retry applies once."""
         command = take(agent, principal, key, None, paths, 60.0, False)
         self.arrivals += 1
         sent = Keyed(sender=agent, verb="claim", key=f"shaky {self.arrivals}", digest="d", command=command)
@@ -195,7 +208,7 @@ class HubMachine(CoreMachine):
 
     @rule(how=st.sampled_from(["", "before", "after"]), restarted=st.booleans())
     def say(self, how: str, restarted: bool) -> None:
-        """INV-DG-3, INV-JA-2: what was acknowledged waits; what was left unknown is what the journal says it is."""
+        """INV-DG-3, INV-JA-2: an accepted message is kept. After a failed append, the journal decides."""
         self.arrivals += 1
         body = f"letter {self.arrivals}"
         ShakyStore.fail = how
@@ -215,7 +228,7 @@ class HubMachine(CoreMachine):
 
     @rule()
     def restart(self) -> None:
-        """INV-RR-1: a hub that was stopped knows everything but who waited."""
+        """INV-RR-1: a restart keeps claims and mailboxes, and loses only the waiting claims."""
         before = self.living(), self.state.mail.boxes
         self.rig.hub.stop()
         self.dismiss()
@@ -224,7 +237,7 @@ class HubMachine(CoreMachine):
 
     @rule()
     def crash(self) -> None:
-        """Its files as they lie there, with nothing folded in or written after the last answer."""
+        """Simulate a crash: start a new hub on a copy of the running hub's files, without a clean shutdown."""
         before = self.living(), self.state.mail.boxes
         self.starts += 1
         directory = Path(self.scratch.name) / str(self.starts)
@@ -239,14 +252,14 @@ class HubMachine(CoreMachine):
         assert (self.living(), self.state.mail.boxes) == before
 
     def dismiss(self) -> None:
-        """Nobody waits beyond the end of a hub, and nobody is left without an answer."""
+        """Assert that stopping the hub has answered every waiting claim with a refusal."""
         for one in list(self.waiting):
             self.woken(one, "SCOPE_CONFLICT", "LEASE_LIVE")
 
     @precondition(lambda self: len(self.shadow.live(self.now)) < 20)
     @rule(principal=PRINCIPALS, owner=AGENTS)
     def fill(self, principal: str, owner: str) -> None:
-        """INV-ME-5: up to the cap, in one group, in order of arrival."""
+        """INV-ME-5: submit claims beyond the cap all at once. They are decided in order of arrival."""
         answers: queue.SimpleQueue[Answered] = queue.SimpleQueue()
         keys = [("fill", f"{principal}-{number}") for number in range(CAP + 1)]
         commands = [take(f"{owner}{key[1]}", principal, key, f"wt:f{key[1]}", [], 30.0, False) for key in keys]
@@ -262,16 +275,16 @@ class HubMachine(CoreMachine):
 
     @invariant()
     def those_who_wait_have_no_answer(self) -> None:
-        """A waiter is asleep if and only if the model lets it."""
+        """The hub has not answered any claim that still waits in the model."""
         assert all(one.answers.empty() for one in self.waiting)
 
     @invariant()
     def letters_wait(self) -> None:
-        """INV-DG-3: all that were acknowledged and no other, in order."""
+        """INV-DG-3: the mailbox has exactly the messages that reached the journal, in order."""
         assert [one.sent.body for one in self.state.mail.box("ben") if not one.notice] == self.letters
 
     def teardown(self) -> None:
-        """At the end everything expires, and a last replay tells an empty registry with the epochs kept."""
+        """Let every claim expire, and check that a last restart keeps the epoch counter."""
         try:
             self.now += 10_000.0
             self.clock.at = self.now

@@ -1,4 +1,7 @@
-"""Names against a model that is one dictionary: never two holders, never without the secret, over restarts."""
+"""Compares the hub's registry of agent names with a dictionary model, also across restarts.
+
+A name never has two holders, and nobody can use a held name without its secret.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,7 @@ KEYS = st.sampled_from(["", "k1", "k2"])
 
 @dataclass
 class Owner:
-    """``gone``: when its session disconnected, None while it is there."""
+    """The session that holds a name. ``gone`` is when it disconnected, or None while it is connected."""
 
     secret: str
     user: str
@@ -36,7 +39,7 @@ class NamesMachine(CoreMachine):
     def __init__(self) -> None:
         super().__init__()
         self.owners: dict[str, Owner] = {}
-        # name → key and the user who pinned it.
+        # For each name, its pinned key and the user who pinned it.
         self.pins: dict[str, tuple[str, str]] = {}
 
     def owner(self, name: str) -> Owner | None:
@@ -50,7 +53,7 @@ class NamesMachine(CoreMachine):
 
     @rule(name=NAMES, secret=SECRETS, user=USERS, key=KEYS)
     def register(self, name: str, secret: str, user: str, key: str) -> None:
-        """A free name, or one's own; with the pinned key where there is one."""
+        """A session may register a free name or its own. If a key is pinned, it must present that key."""
         owner, pin = self.owner(name), self.pins.get(name)
         expected = ""
         if owner and (owner.secret, owner.user) != (secret, user):
@@ -65,7 +68,7 @@ class NamesMachine(CoreMachine):
 
     @rule(name=NAMES, secret=SECRETS)
     def disconnect(self, name: str, secret: str) -> None:
-        """Only the session that has it; a second end of it moves nothing."""
+        """Only the holding session can disconnect. Ending the session a second time changes nothing."""
         owner = self.owner(name)
         was = owner is not None and owner.secret == secret and owner.gone is None
         assert len(self.do(EndSessions(sessions=((name, secret), (name, secret)))).events) == was
@@ -74,7 +77,7 @@ class NamesMachine(CoreMachine):
 
     @rule(name=NAMES, secret=SECRETS)
     def give_up(self, name: str, secret: str) -> None:
-        """By its session, connected or not: free at once."""
+        """The holding session may release its name, connected or not. The name is then free at once."""
         owner = self.owner(name)
         expected = "NAME_OWNED" if owner and owner.secret != secret else ""
         assert self.reason(ReleaseName(agent=name, session=secret)) == expected
@@ -83,7 +86,7 @@ class NamesMachine(CoreMachine):
 
     @rule(name=NAMES, user=USERS)
     def reclaim(self, name: str, user: str) -> None:
-        """By the user of the session or of the key; both are forgotten."""
+        """The user of the session or of the pinned key may reclaim a name. That removes both session and key."""
         owner, pin = self.owner(name), self.pins.get(name)
         users = {one for one in (owner and owner.user, pin and pin[1]) if one}
         expected = "NOT_HELD" if not users else "" if user in users else "NOT_AUTHORISED"
@@ -94,7 +97,7 @@ class NamesMachine(CoreMachine):
 
     @rule(name=NAMES, secret=st.sampled_from(["", "s1", "s2"]))
     def act(self, name: str, secret: str) -> None:
-        """Whoever has the secret, or anybody where nobody owns the name."""
+        """Sending under a name requires its secret, unless nobody holds the name."""
         owner = self.owner(name)
         expected = "NAME_OWNED" if owner and owner.secret != secret else ""
         assert self.reason(SendMessage(agent=name, session=secret, to=None, body="x")) == expected
@@ -106,7 +109,7 @@ class NamesMachine(CoreMachine):
 
     @rule(snapshot=st.booleans())
     def restart(self, snapshot: bool) -> None:
-        """INV-RR-1: the rows alone, or a snapshot, tell the same; then whoever was connected is not."""
+        """INV-RR-1: the rows or a snapshot restore the same names. Every session is then disconnected."""
         rows = (row.event() for row in self.rows)
         again = restore(capture(self.state, b"")) if snapshot else apply_all(State(), rows)
         assert again.names.live == self.state.names.live
@@ -118,7 +121,7 @@ class NamesMachine(CoreMachine):
 
     @invariant()
     def each_name_has_the_holder_of_the_model(self) -> None:
-        """That one, or nobody."""
+        """Each name's holder, connection state and pinned key match the model."""
         for name in ("ana", "ben"):
             found, owner = self.state.names.owner(name, self.now), self.owner(name)
             held = found and (found.secret_sha256, found.principal)

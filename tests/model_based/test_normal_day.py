@@ -1,8 +1,8 @@
-"""A normal day: two agents and a person in one checkout and two worktrees, doing ordinary things in random order.
+"""Simulates a normal day: two agents and a user do ordinary things in random order.
 
-The oracle knows nothing of claims. Whoever writes, writes a line that nobody else writes; so it can tell from the files
-and the commits alone whether somebody's unfinished work is gone, or went into somebody else's commit, whether somebody
-was refused for nothing, and whether a branch was switched under others.
+They work in one checkout and two worktrees. The oracle does not look at the hub's claims. Every line that anybody
+writes is unique, so the files and commits alone show whether uncommitted work was lost or went into somebody else's
+commit. The oracle also detects needless refusals, and a branch that is switched while others work on it.
 """
 
 from __future__ import annotations
@@ -38,9 +38,11 @@ def _start(box: Box, session: str, root: Path) -> SimulatedAgent:
 
 
 class Line(NamedTuple):
-    """What ``owner`` wrote into the file ``path`` of the checkout ``root``, and has not committed.
+    """An uncommitted line that ``owner`` wrote into the file ``path`` of the checkout ``root``.
 
-    ``claimed``: its session has gone on since. ``left_at``: the day's count when its session ended for good.
+    Attributes:
+        claimed: The writer's session has not crashed since.
+        left_at: The value of `Day.number` when that session ended for good.
     """
 
     owner: str
@@ -51,7 +53,7 @@ class Line(NamedTuple):
 
 
 class Day:
-    """What happens, and what must hold after each step."""
+    """Performs random steps, and checks after each that no work is lost or committed by the wrong writer."""
 
     def __init__(self, box: Box, root: Path, seed: int, within_s: float = WITHIN_S) -> None:
         self.box = box
@@ -77,7 +79,7 @@ class Day:
         return self.agents[who]
 
     def step(self) -> None:
-        """Somebody does something."""
+        """Let a random participant do a random action, and check the result."""
         who = self.choose.choice((PERSON, "s1", "s2"))
         act = self.choose.choice(self.PERSONS if who == PERSON else self.AGENTS)
         act(self, who)
@@ -92,9 +94,10 @@ class Day:
         ]
 
     def runs(self, who: str, command: str) -> bool:
-        """An agent's shell runs ``command``, with the name of its commits for {}. False: the guard has refused it.
+        """Run ``command`` as an agent, and return false if the guard refuses it.
 
-        Where nobody else has anything unfinished, it must not, or not for long.
+        In the command, {} stands for the agent's commit message. If nobody else has work at stake, the guard may refuse
+        only briefly, and the command is retried.
         """
         agent = self.agent(who)
         command = command.format(f"by-{who}")
@@ -115,12 +118,13 @@ class Day:
         return maker != who and maker in self.agents and self.agents[maker].cwd == root
 
     def told(self) -> str:
+        """Return the last steps, for an assertion's message."""
         return "after\n" + "\n".join(self.log[-12:])
 
     # ---- a person ----
 
     def edits(self, who: str) -> None:
-        """An editor writes into a file that nobody else is at."""
+        """The user appends a line to a file in which nobody else has uncommitted work."""
         root = self.choose.choice(self.roots)
         if files := [path for path in FILES if not self.others(who, root, path)]:
             path = self.choose.choice(files)
@@ -134,7 +138,7 @@ class Day:
         return f"line-{self.number}."
 
     def git(self, who: str) -> None:
-        """A person may do anything. What Git itself cannot do, it takes back."""
+        """The user runs a Git command, which is never refused. A failed merge or cherry-pick is aborted."""
         root = self.choose.choice(self.roots)
         command = self.choose.choice(
             (
@@ -153,11 +157,12 @@ class Day:
     # ---- an agent ----
 
     def writes(self, who: str) -> None:
-        """Its tool writes into any file: what another agent is at, the guard refuses."""
+        """The agent appends a line to a random file. The guard must refuse if another agent works on that file."""
         agent, path = self.agent(who), self.choose.choice(FILES)
         others = self.others(who, agent.cwd, path)
         if any(line.owner == PERSON or not line.claimed for line in others):
-            return  # which it may do if it is asked to, and the work stays that of whoever began
+            # The guard may allow this write on request, and the work then stays that of the first writer.
+            return
         text, patience = f"line-{self.number + 1}.", time.monotonic() + self.within_s
         self.log.append(f"{who} writes {path} in {agent.cwd.name}")
         while denied := agent.append(str(agent.cwd / path), text, check=False).refusal:
@@ -169,7 +174,7 @@ class Day:
         self.line(who, agent.cwd, path)
 
     def commits(self, who: str) -> None:
-        """All that is changed, as agents do, or the files that it wrote, by their names."""
+        """The agent commits all changes, as agents often do, or names only the files that it wrote."""
         root = self.agent(who).cwd
         own = " ".join(
             sorted({line.path for line in self.unfinished.values() if (line.owner, line.root) == (who, root)})
@@ -178,7 +183,7 @@ class Day:
         self.runs(who, self.choose.choice(("git add -A && git commit -qm {0}", "git commit -qam {0}", *named)))
 
     def throws_away(self, who: str) -> None:
-        """Its own work, if the guard finds nobody else's in the way."""
+        """The agent discards all changes. Unless the guard refuses, the oracle forgets the agent's own lines."""
         if self.runs(who, self.choose.choice(("git reset -q --hard", "git checkout -q -- .", "git restore ."))):
             root = self.agents[who].cwd
             self.unfinished = {
@@ -186,7 +191,7 @@ class Day:
             }
 
     def uses_git(self, who: str) -> None:
-        """Whatever moves HEAD or the files, and loses nothing of its own."""
+        """The agent runs a command that moves HEAD or changes files, but loses none of its own work."""
         commands = (
             "git stash -q && git stash pop -q",
             "git stash push -qu; git stash pop -q",
@@ -205,7 +210,10 @@ class Day:
             assert now == before, f"{who} has switched the branch under others {self.told()}"
 
     def crashes(self, who: str) -> None:
-        """Its session is gone without a word. It goes on, or what it left is the person's or a later session's."""
+        """The agent's session dies without any hook.
+
+        Either the session resumes, or its uncommitted work goes to the user or a later session.
+        """
         if agent := self.agents.pop(who, None):
             self.log.append(f"{who} crashes")
             name = agent.name
@@ -230,7 +238,10 @@ class Day:
     # ---- what must hold ----
 
     def check(self, who: str) -> None:
-        """Unfinished lines are where they were written, or in a commit of who wrote them or of the person."""
+        """Assert that each uncommitted line is still in its file, or was committed by somebody entitled to it.
+
+        That is its writer, the user, or a session that began after the writer's had ended.
+        """
         now = set(self.box.done("git", "rev-list", "--all", cwd=self.roots[0]).split())
         if new := now - self.known:
             self.known |= now
@@ -255,7 +266,7 @@ class Day:
 
 @pytest.fixture(scope="module")
 def box(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Box]:
-    """One account and one hub for all, with Claude Code's hooks in the user's settings."""
+    """One account and one hub for all tests, with Claude Code's hooks in the user's settings."""
     with Box(tmp_path_factory.mktemp("day")) as made:
         made.cwd = made.init("pattern")
         for file in FILES:
@@ -276,8 +287,8 @@ def place(box: Box, request: pytest.FixtureRequest) -> Path:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_day_of_two_agents_and_a_person_loses_nothing(box: Box, place: Path, seed: int) -> None:
-    """No unfinished work is lost or ends in another's commit, and nobody waits for what is committed."""
+def test_two_agents_and_a_user_lose_no_work(box: Box, place: Path, seed: int) -> None:
+    """No uncommitted work is lost or ends in another's commit, and committed work blocks nobody."""
     day = Day(box, place, seed)
     try:
         for _ in range(STEPS):
@@ -286,8 +297,8 @@ def test_a_day_of_two_agents_and_a_person_loses_nothing(box: Box, place: Path, s
         day.end()
 
 
-def test_a_person_alone_with_an_agent_is_refused_nothing(box: Box, place: Path) -> None:
-    """The person edits, the agent works, each commits; nobody hears a no."""
+def test_a_single_agent_and_its_user_are_never_blocked(box: Box, place: Path) -> None:
+    """The agent edits, stashes and switches branches, and either of the two commits."""
     agent = _start(box, "alone", place)
     try:
         for number in range(scale.times(4, 40)):
@@ -306,8 +317,8 @@ def test_a_person_alone_with_an_agent_is_refused_nothing(box: Box, place: Path) 
         agent.exit()
 
 
-def test_a_persons_commit_ends_what_its_agent_claimed_by_name(box: Box, place: Path) -> None:
-    """The file, that is; a directory stays claimed. The agent hears of both."""
+def test_a_users_commit_releases_the_agents_explicit_file_claim(box: Box, place: Path) -> None:
+    """A claimed directory stays claimed. The agent is notified of both committed files."""
     agent = _start(box, "by name", place)
     try:
         assert agent.run("synapse-git claim src notes.txt && echo | tee src/a.py notes.txt", check=False).status == 0
@@ -319,7 +330,7 @@ def test_a_persons_commit_ends_what_its_agent_claimed_by_name(box: Box, place: P
 
 
 @long_only
-def test_the_oracle_sees_a_guard_that_allows_everything(box: Box, place: Path) -> None:
+def test_the_oracle_detects_a_guard_that_allows_everything(box: Box, place: Path) -> None:
     """Without the guard somebody's work is lost, or ends in another's commit, within a day."""
     box.done("synapse-git", "uninstall", cwd=place)
     day = Day(box, place, 0)
@@ -330,8 +341,8 @@ def test_the_oracle_sees_a_guard_that_allows_everything(box: Box, place: Path) -
 
 
 @long_only
-def test_the_oracle_sees_a_guard_that_refuses_everything(box: Box, place: Path) -> None:
-    """An agent that never gets a free file waits for nothing."""
+def test_the_oracle_detects_a_guard_that_refuses_everything(box: Box, place: Path) -> None:
+    """An agent that is denied a free file is reported as needlessly refused."""
     settings = box.home / ".claude/settings.json"
     before = settings.read_text()
     denial = {"permissionDecision": "deny", "permissionDecisionReason": "no"}

@@ -1,4 +1,7 @@
-"""Messages, notices, notes and offers against the shadow model, under small bounds, over restarts and snapshots."""
+"""Compares the core's messages, notices, notes and offers with the `Talk` model.
+
+The size limits are made small so that they are reached. The steps include restarts and snapshots.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,7 @@ from tests.model_based.shadow import Talk
 AGENTS = st.sampled_from(["ana", "ben", "cyd"])
 TEXTS = st.sampled_from(["x", "y"])
 TASKS = st.sampled_from(["", "t1", "t2"])
-# Beyond what counts, so that an acknowledgement from the future is tried as well.
+# How far before the newest sequence number to acknowledge. Negative values try a number from the future.
 BACK = st.integers(-3, 12)
 BOUNDS = {
     (constants, "MAX_RETAINED_CHAT"): 4,
@@ -60,7 +63,10 @@ class TalkMachine(CoreMachine):
 
     @rule(sender=AGENTS, to=st.none() | AGENTS, body=TEXTS)
     def send(self, sender: str, to: str | None, body: str) -> None:
-        """INV-DG-1, INV-DG-3: taken if and only if the model takes it, present or not, however often."""
+        """INV-DG-1, INV-DG-3: a message is accepted exactly if the model accepts it.
+
+        The recipient need not be connected, and the same message may be sent repeatedly.
+        """
         expected = self.talk.send(self.state.seq + 1, self.now, sender, to, body)
         outcome = self.do(SendMessage(agent=sender, to=to, body=body))
         assert (outcome.reason if isinstance(outcome, Refusal) else "") == expected
@@ -69,7 +75,7 @@ class TalkMachine(CoreMachine):
 
     @rule(agent=AGENTS, back=BACK)
     def acknowledge(self, agent: str, back: int) -> None:
-        """INV-DG-3: up to what there is, never lower; an acknowledgement that raises nothing is no event."""
+        """INV-DG-3: the watermark never falls or exceeds the newest event. Only raising it records an event."""
         seq, before = max(self.state.seq - back, 0), self.state.mail.watermark(agent)
         watermark = self.talk.acknowledge(agent, seq, self.state.seq)
         outcome = self.do(Acknowledge(agent=agent, seq=seq))
@@ -79,7 +85,7 @@ class TalkMachine(CoreMachine):
 
     @rule(agent=st.sampled_from(["ben", "cyd"]))
     def deny(self, agent: str) -> None:
-        """A loop under ever new paths is on record each time, and told once in a while."""
+        """Each denial is recorded, but the holder is notified only occasionally, even if the path is new."""
         self.tries += 1
         told = self.talk.notify(self.state.seq + 2, self.now, "ana", agent)
         denial = GuardDenied(
@@ -90,13 +96,13 @@ class TalkMachine(CoreMachine):
 
     @rule(agent=AGENTS, task=TASKS, text=TEXTS)
     def note(self, agent: str, task: str, text: str) -> None:
-        """The newest stay."""
+        """Add a note. At a limit, the oldest notes are dropped."""
         self.talk.note(self.now, agent, task, text)
         self.do(AddNote(agent=agent, namespace="", task_id=task, text=text))
 
     @rule(agent=AGENTS, name=TEXTS, ttl=st.sampled_from([30.0, 300.0]))
     def offer(self, agent: str, name: str, ttl: float) -> None:
-        """Listed until it ends."""
+        """Offer a resource, which is listed until it expires."""
         self.talk.offer(self.now, agent, name, ttl)
         self.do(OfferResource(agent=agent, namespace="", name=name, note="", ttl_s=ttl))
 
@@ -107,7 +113,7 @@ class TalkMachine(CoreMachine):
 
     @rule(snapshot=st.booleans())
     def restart(self, snapshot: bool) -> None:
-        """INV-RR-1, INV-RR-2: the rows alone, or a snapshot, tell the same."""
+        """INV-RR-1, INV-RR-2: replaying the rows or restoring a snapshot gives the same mail and board."""
         again = (
             restore(capture(self.state, b"")) if snapshot else apply_all(State(), (row.event() for row in self.rows))
         )
@@ -117,7 +123,7 @@ class TalkMachine(CoreMachine):
 
     @invariant()
     def everyone_has_to_read_what_the_model_says(self) -> None:
-        """INV-DG-3, INV-CK-1: that and nothing else, in the hub's order, by the hub's stamps."""
+        """INV-DG-3, INV-CK-1: each agent has exactly the expected messages, with the hub's order and times."""
         for agent in ("ana", "ben", "cyd", "newcomer"):
             found = self.state.mail.waiting(agent, self.now)
             assert [message.seq for message in found] == self.talk.waiting(agent, self.now)
@@ -138,7 +144,7 @@ class TalkMachine(CoreMachine):
 
     @invariant()
     def the_board_is_the_model_s(self) -> None:
-        """Notes and open offers, in order."""
+        """The notes and open offers are the expected ones, in order."""
         notes = [(n.added.at, n.added.agent, n.added.task_id, n.added.text) for n in self.state.board.notes]
         assert notes == self.talk.notes
         offers = [(o.at, o.expires_at, o.agent, o.name) for o in self.state.board.open_offers(self.now)]
@@ -146,11 +152,11 @@ class TalkMachine(CoreMachine):
 
     @invariant()
     def the_claim_stands(self) -> None:
-        """INV-RR-3: nothing that is said touches a lease."""
+        """INV-RR-3: no message, note or offer changes a lease."""
         assert self.state.epoch == 1 and list(self.state.claims) == [("", "held")]
 
     def teardown(self) -> None:
-        """The bounds are put back."""
+        """Restore the real size limits."""
         self.patch.undo()
 
 

@@ -2,7 +2,7 @@
 
 
 def tidy(project, *options):
-    """By worktree: its status, or why it is kept."""
+    """Run `tidy`, and map each worktree's name to its status, or to the reason why it was kept."""
     ended = project.box.synapse("tidy", "--json", *options, cwd=project.root)
     assert ended.code == 0, ended.text
     return {row["worktree"].rpartition("/")[2]: _outcome(row) for row in ended.json()["branches"]}

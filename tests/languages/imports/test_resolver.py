@@ -1,4 +1,4 @@
-"""Which file an import names."""
+"""Resolving an import to the source file that it refers to."""
 
 import posixpath
 
@@ -68,7 +68,7 @@ def resolve(files, module):
         ({"package.json": '{"imports": {"#core/*": "./libs/core/src/*.js"}}'}, "#core/cart"),
     ],
 )
-def test_a_manifest_leads_to_the_source(files, module):
+def test_imports_are_resolved_through_aliases_and_package_manifests(files, module):
     assert resolve(files, module) == (CART,)
 
 
@@ -85,7 +85,7 @@ def test_a_manifest_leads_to_the_source(files, module):
         ({}, "../../libs/core/src/cart"),
     ],
 )
-def test_other_imports_lead_nowhere(files, module):
+def test_unmapped_or_external_imports_resolve_to_no_file(files, module):
     assert resolve(files, module) == ()
 
 

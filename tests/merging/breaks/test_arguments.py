@@ -1,4 +1,4 @@
-"""A new call that no longer fits the function's parameters."""
+"""One side changes a function's parameters, and the other adds a call that no longer fits them."""
 
 import pytest
 
@@ -43,23 +43,23 @@ def test_a_new_call_must_fit_the_new_parameters(box, old, new, call, fits):
         (FUNCTION + "total = wrapped(total)\n", {"new.py": "from shop import total\ntotal(1)\n"}, False),
     ],
 )
-def test_the_call_must_reach_a_function_that_is_defined_once(box, frame, two, breaks):
+def test_only_calls_that_resolve_to_a_plain_definition_are_checked(box, frame, two, breaks):
     pair = with_parameters(box, "net", "net, country", two, frame, {"shop/__init__.py": "from .cart import total\n"})
     assert [one.kind for one in pair.breaks()] == ["arguments"] * breaks
 
 
-def test_a_method_is_called_through_self(box):
+def test_a_method_call_through_self_is_checked(box):
     frame = "class Cart:\n    def total(self, {}):\n        return 1\n\n    other = 1\n"
     two = {"shop/cart.py": frame.format("net") + "\n    def f(self):\n        self.total(1)\n"}
     assert [one.parameters for one in with_parameters(box, "net", "a, b", two, frame).breaks()] == ["self, a, b"]
 
 
-def test_a_constructor_is_shown_as_it_is_called(box):
+def test_a_constructors_parameters_are_shown_without_self(box):
     frame, two = "class A:\n    def __init__({}): ...\n", {"new.py": "from shop.cart import A\nA(1)\n"}
     assert [one.parameters for one in with_parameters(box, "self, x", "self, x, y", two, frame).breaks()] == ["x, y"]
 
 
-def test_another_class_may_keep_the_old_header_of_a_constructor(box):
+def test_a_changed_constructor_breaks_although_another_class_keeps_its_signature(box):
     frame = "class A:\n    def __init__({}): ...\nclass B:\n    def __init__(self): ...\n"
     pair = with_parameters(box, "self", "self, db", {"new.py": "from shop.cart import A\nA()\nB()\n"}, frame)
     assert [one.name for one in pair.breaks()] == ["A"]
@@ -74,7 +74,7 @@ def test_another_class_may_keep_the_old_header_of_a_constructor(box):
         ("from other import Cart\nclass Big(Cart):\n", False),
     ],
 )
-def test_a_subclass_calls_the_method_that_it_inherits(box, start, breaks):
+def test_a_subclasss_call_of_an_inherited_method_is_checked(box, start, breaks):
     frame, two = (
         "class Cart:\n    def total(self, {}): ...\n",
         {"new.py": start + "    def f(self):\n        self.total(1)\n"},

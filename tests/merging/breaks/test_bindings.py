@@ -1,4 +1,7 @@
-"""A name breaks if it is bound on its own side and not in the merge, whichever way leads to it."""
+"""A use of a name breaks if the name is bound on its own branch but not in the merge.
+
+That holds however the name is reached, for example through a re-export or a path alias.
+"""
 
 import pytest
 
@@ -179,7 +182,7 @@ CASES = {
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_the_binding_in_the_merge_decides(box, case):
+def test_a_name_breaks_only_if_the_merge_leaves_it_unbound(box, case):
     *files, name, is_in_outline = CASES[case]
     pair, expected = Pair(box, *files), name.split()
     assert [found.name for found in pair.breaks()] == expected
@@ -188,7 +191,8 @@ def test_the_binding_in_the_merge_decides(box, case):
 
 
 @pytest.mark.parametrize(("root", "package"), [("src", "tests/shop"), ("src", "src"), ("libs/a", "libs/a/shop/core")])
-def test_python_is_resolved_past_mirrored_tests_stray_packages_and_namespaces(box, root, package):
+def test_python_imports_resolve_despite_confusing_package_layouts(box, root, package):
+    """The layouts are tests that mirror the package, a stray `__init__.py`, and a namespace package."""
     path = f"{root}/shop/core/cart.py"
     base = {path: "total = 1\n", f"{package}/__init__.py": ""}
     pair = Pair(box, base, {path: ""}, {"tests/new.py": "from shop.core.cart import total\n"})
@@ -200,7 +204,7 @@ def test_a_long_chain_of_calls_is_searched_to_its_end(box):
     assert found.name == "total"
 
 
-def test_a_search_that_runs_out_of_time_says_so_and_can_be_repeated(box, monkeypatch):
+def test_a_timed_out_search_is_reported_and_can_be_repeated(box, monkeypatch):
     pair = Pair(box, *cost.typescript_exports(1))
     with pair.survey() as survey:
         sources = {source.party.branch: source for source in survey.own()}
@@ -212,7 +216,7 @@ def test_a_search_that_runs_out_of_time_says_so_and_can_be_repeated(box, monkeyp
         assert survey.breaks(sources["two"])
 
 
-def test_sides_that_were_left_out_are_not_called_clean(box):
+def test_skipped_branches_are_not_reported_as_merging_cleanly(box):
     many = {f"many/f{number}.py": "" for number in range(finder.MAX_FILES + 1)}
     pair = Pair(box, {"a.py": ""}, many, {"b.py": "import a\n"})
     printed = box.done("synapse-git", "conflicts", cwd=pair.root)
