@@ -1,4 +1,4 @@
-"""A box: a user's account for one test, with its own home, Git identity, hub and environment."""
+"""`Box`: an isolated user account for one test, with its own home, Git identity, hub and environment."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from synapse_git.repo import checkout_ids
 from tests.support.preloaded_hub import DEADLINE_VARIABLE
 
 PROGRAMS = Path(sys.executable).parent
-"""Where this environment's executables lie, `synapse-git` among them."""
+"""The directory of this environment's executables, including `synapse-git`."""
 
 BASE = {"src/a.py": "a = 1\n", "src/b.py": "b = 1\n", "docs/guide.md": "# Guide\n"}
 """The files of the base commit that `Box.init` makes."""
@@ -42,7 +42,7 @@ _GIT = """
 	auto = false
 """
 
-# With TZ, a time that a test formats means the same to the programs in its box.
+# Variables that a box inherits. With TZ, the test and the programs in its box use the same time zone.
 _KEPT = ("LANG", "TMPDIR", "TZ")
 _STOP_S = 10.0
 
@@ -65,21 +65,28 @@ class Result(NamedTuple):
 
 
 class Box:
-    """Use it as a context manager: leaving it stops its hub and removes its runtime directory.
+    """An isolated user account. Use it as a context manager, which stops its hub and removes its runtime directory.
 
-    ``home``; ``state``: where the hub keeps its journal; ``cwd``: where commands run unless told otherwise;
-    ``env``: what they get, ``within``: what stands before each, both free for a test to change.
+    Attributes:
+        home: The account's home directory.
+        state: The directory in which the hub keeps its journal.
+        cwd: The default directory for commands.
+        env: The environment of each command. A test may change it.
+        within: Words to put before each command, such as a wrapper program. A test may change them.
     """
 
     deadline_factor = 1
-    """Stretches the product's deadlines in new boxes. `stretched_deadlines` sets it for each test."""
+    """Multiplies the product's deadlines in new boxes. `stretched_deadlines` sets it for each test."""
 
     def __init__(self, root: Path, *, hub_of: Box | None = None) -> None:
-        """``hub_of``: another box, whose hub serves this one as well, and goes on when this one is left."""
+        """Create the account below ``root``.
+
+        If ``hub_of`` is given, this box shares that box's hub, and does not stop it on exit.
+        """
         self.home = root / "home"
         self.cwd = root / "work"
         self.within: tuple[str, ...] = ()
-        # Sockets have short names by law, temporary directories of tests do not.
+        # A socket's path must be short, and pytest's temporary directories can be too long.
         self._runtime: Path = hub_of._runtime if hub_of else Path(tempfile.mkdtemp(prefix="box-", dir="/tmp"))
         self._guest = hub_of is not None
         self.env = _environment(self.home, self._runtime)
@@ -110,13 +117,13 @@ class Box:
         stdin: bytes = b"",
         timeout_s: float = 60,
     ) -> Result:
-        """Run a program and wait. ``agent`` sets SYNAPSE_AGENT, ``env`` is laid over the box's environment.
+        """Run a program and wait for it. ``agent`` sets SYNAPSE_AGENT, and ``env`` adds to the box's environment.
 
-        ``synapse-git`` from this checkout is called in this process, which takes a tenth of the time. To have a
-        process of its own started, name the file: ``PROGRAMS / "synapse-git"``.
+        ``synapse-git`` from this checkout is called in this process, which takes a tenth of the time. To run it in a
+        separate process, give its path: ``PROGRAMS / "synapse-git"``.
         """
         where = self.env | (env or {}) | ({"SYNAPSE_AGENT": agent} if agent else {})
-        # What `with` or `run` starts writes to the terminal itself.
+        # `with` and `run` start a child that writes to the real standard output, so they need a separate process.
         forks = argv[1:2] in (("with",), ("run",))
         ours = argv[0] == "synapse-git" and not forks and where.get("PATH", "").startswith(f"{PROGRAMS}:")
         if ours and not self.within and threading.current_thread() is threading.main_thread():
@@ -133,15 +140,15 @@ class Box:
         return Result(ended.returncode, _text(ended.stdout), _text(ended.stderr))
 
     def synapse(self, *arguments: Argument, agent: str = "", cwd: Path | None = None, **given: Any) -> Result:
-        """``synapse-git ARGUMENTS``."""
+        """Run ``synapse-git ARGUMENTS``."""
         return self.run("synapse-git", *arguments, agent=agent, cwd=cwd, **given)
 
     def git(self, *arguments: Argument, agent: str = "", cwd: Path | None = None, **given: Any) -> Result:
-        """``git ARGUMENTS``, its hooks acting for ``agent``."""
+        """Run ``git ARGUMENTS``. Its hooks act for ``agent``."""
         return self.run("git", *arguments, agent=agent, cwd=cwd, **given)
 
     def done(self, *argv: Argument, **given: Any) -> str:
-        """Run a program that must succeed; its standard output."""
+        """Run a program that must succeed, and return its standard output."""
         ended = self.run(*argv, **given)
         assert ended.code == 0, f"{argv} ended with {ended.code}:\n{ended.text}"
         return ended.out
@@ -154,9 +161,12 @@ class Box:
         return file
 
     def copy(self, prepared: Path, name: str = "repo") -> Path:
-        """A copy of the repository ``prepared`` below the working directory, with ids of its own if that has any."""
+        """Copy the repository ``prepared`` into the working directory.
+
+        If it has synapse-git IDs, the copy gets new ones.
+        """
         root = self.cwd / name
-        # A watcher may be writing its copies.
+        # Skip ``copies``, since a watcher may be writing there.
         shutil.copytree(prepared, root, symlinks=True, ignore=shutil.ignore_patterns("copies", "*.sample"))
         for kind in ("worktree", "repository"):
             if (root / ".git/synapse" / kind).exists():
@@ -164,7 +174,7 @@ class Box:
         return root
 
     def init(self, name: str = "repo") -> Path:
-        """A repository with one commit of `BASE`, below the working directory. No guard."""
+        """Create a repository with one commit of `BASE` below the working directory. The guard is not installed."""
         root = self.cwd / name
         # Git's template without its sample hooks, which would be a third of the files that tests copy and delete.
         self.done("git", "init", "-q", "--template=", root)
@@ -177,11 +187,11 @@ class Box:
         return root
 
     def address(self) -> str:
-        """The recorded socket. Raises: FileNotFoundError, where no hub ever ran."""
+        """Return the recorded path of the hub's socket. Raises: FileNotFoundError, if no hub has ever run."""
         return os.fsdecode((self.state / "address").read_bytes().removesuffix(b"\n"))
 
     def hub_pid(self) -> int:
-        """The process that serves the recorded socket, by the kernel's word; 0 if none does."""
+        """Return the PID of the process that serves the hub's socket, as the kernel reports it, or 0 if none does."""
         try:
             with socket.socket(socket.AF_UNIX) as line:
                 line.connect(self.address())
@@ -203,7 +213,7 @@ class Box:
 def called(
     main: Callable[[list[str]], int], argv: Sequence[Argument], *, env: dict[str, str], cwd: Path, stdin: bytes = b""
 ) -> Result:
-    """What a program's ``main`` would print and return in a process of its own."""
+    """Call a program's ``main`` in this process, and return the result that a separate process would give."""
     before, (out, err) = os.getcwd(), (io.BytesIO(), io.BytesIO())
     os.chdir(cwd)
     try:
@@ -250,7 +260,7 @@ def _peer_pid(line: socket.socket) -> int:
 
 
 def _ends(pid: int, timeout_s: float) -> bool:
-    """Wait until the process has ended, without reaping it."""
+    """Return true if the process ends within the timeout. It is not reaped."""
     try:
         process = os.pidfd_open(pid)
     except (AttributeError, OSError):  # macOS, or Linux before 5.3
@@ -265,7 +275,7 @@ def _ends(pid: int, timeout_s: float) -> bool:
 
 
 def _alive(pid: int) -> bool:
-    """Also false for a zombie, whose parent, PID 1 of a container perhaps, may never reap it."""
+    """Return true if the process is running. A zombie is not, since a container's PID 1 may never reap it."""
     try:
         os.kill(pid, 0)
     except ProcessLookupError:

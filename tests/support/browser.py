@@ -1,4 +1,4 @@
-"""A real browser without a window: what a page says, what keys do in it, and pictures of it."""
+"""Drive a headless Chromium: read a page's text, press keys, click buttons and take screenshots."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ _POINT_OF_BUTTON = """(label, within) => {
 
 
 class Tab:
-    """One page, by the browser's own protocol. ``errors``: the exceptions that its scripts did not catch."""
+    """One page, controlled through the DevTools protocol. ``errors`` collects its scripts' uncaught exceptions."""
 
     def __init__(self, line: ClientConnection) -> None:
         self._line = line
@@ -46,7 +46,7 @@ class Tab:
         self.ask("Page.enable")
 
     def ask(self, method: str, **given: Any) -> dict[str, Any]:
-        """Have something done; the answer."""
+        """Send a DevTools command, and return its result."""
         number = next(self._numbers)
         self._line.send(json.dumps({"id": number, "method": method, "params": given}))
         while (told := json.loads(self._line.recv(timeout=_PATIENCE_S))).get("id") != number:
@@ -66,7 +66,7 @@ class Tab:
         return str(self.run("document.body ? document.body.innerText : ''"))
 
     def wait_for(self, text: str) -> float:
-        """Wait until the page says ``text``; the time then."""
+        """Wait until the page contains ``text``, and return the monotonic time."""
         end = time.monotonic() + _PATIENCE_S
         while text not in self.text():
             assert time.monotonic() < end, f"{text!r} is not in:\n{self.text()}\n{self.errors}"
@@ -74,7 +74,7 @@ class Tab:
         return time.monotonic()
 
     def wait_until(self, script: str) -> Any:
-        """Wait until an expression is true; its value."""
+        """Wait until a JavaScript expression is true, and return its value."""
         end = time.monotonic() + _PATIENCE_S
         while not (value := self.run(script)):
             assert time.monotonic() < end, f"{script} is not true of:\n{self.text()}\n{self.errors}"
@@ -92,13 +92,13 @@ class Tab:
             self.ask("Input.dispatchKeyEvent", type="keyUp", **given)
 
     def click(self, label: str, within: str = "body") -> dict[str, float]:
-        """Click with the mouse on the first button with ``label`` in its name, once there is one. Returns where."""
+        """Wait for the first button with ``label`` in its name, and click it with the mouse. Return the point."""
         point = self.wait_until(f"({_POINT_OF_BUTTON})({json.dumps(label)}, {json.dumps(within)})")
         self.click_at(point)
         return point
 
     def click_at(self, point: dict[str, float], count: int = 1) -> None:
-        """``count``: 2 for the second half of a double click."""
+        """Click at ``point``. Give ``count=2`` for the second click of a double click."""
         for kind in ("mousePressed", "mouseReleased"):
             self.ask("Input.dispatchMouseEvent", type=kind, button="left", clickCount=count, **point)
 
@@ -117,7 +117,7 @@ class Browser:
 
     @contextmanager
     def opened(self, url: str) -> Iterator[Tab]:
-        """A new tab. An uncaught exception in it is a failure."""
+        """Open ``url`` in a new tab, and yield it. An uncaught exception in the page fails the test."""
         target = json.loads(self._ask("new"))
         try:
             with connect(target["webSocketDebuggerUrl"], max_size=None, proxy=None) as line:
@@ -137,7 +137,7 @@ class Browser:
 
 @contextmanager
 def started(folder: Path) -> Iterator[Browser]:
-    """Its files go into ``folder``."""
+    """Start a browser with its profile in ``folder``, and yield it."""
     root = ["--no-sandbox"] if os.geteuid() == 0 else []
     command = [PROGRAM, *_QUIET, *root, f"--user-data-dir={folder}", "about:blank"]
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:

@@ -1,4 +1,4 @@
-"""An account in which people and agents have worked since this morning: what tests of views show."""
+"""An account with five hours of simulated activity by a person and several agents, for tests of the views."""
 
 from __future__ import annotations
 
@@ -61,7 +61,10 @@ DAY = """
 
 
 def make(root: Path) -> Box:
-    """The account, below ``root``, before its hub starts. Use it as a context manager; it stands in the repository."""
+    """Create the account below ``root``, and replay `DAY` into its hub's journal. The hub is not started.
+
+    Use the result as a context manager. Its working directory is the repository.
+    """
     box = Box(root)
     box.cwd = box.home
     box.cwd = shop = box.init("shop")

@@ -1,4 +1,4 @@
-"""A directory that keeps letter case but ignores it, as on a Mac. Elsewhere FUSE provides it."""
+"""A case-insensitive, case-preserving directory, as on macOS. On other file systems FUSE provides it."""
 
 import os
 import shutil
@@ -35,7 +35,7 @@ def caseless_directory(parent):
 
 
 def stored(path):
-    """Where the working directory has ``path``, in any letter case."""
+    """Return the real spelling of ``path`` below the working directory, matching names in any letter case."""
     if os.path.lexists(f".{path}"):
         return f".{path}"
     parent, name = os.path.split(path)

@@ -1,4 +1,7 @@
-"""Copy this checkout. Other workers write caches in it meanwhile, so only what Git lists is copied."""
+"""Copy parts of this checkout.
+
+Only the files that Git lists are copied, since other test workers write caches in the checkout meanwhile.
+"""
 
 from __future__ import annotations
 
@@ -16,8 +19,8 @@ ROOT = Path(__file__).resolve().parents[2]
 def copy(source: Path, target: Path, *pathspecs: str, with_bytecode: bool = False) -> Path:
     """Copy the tracked and the new files below ``source``, a directory of the checkout. Returns ``target``.
 
-    ``with_bytecode`` adds that of each copied module, since compiling takes longer than a hub may start. Python
-    replaces those files atomically.
+    ``with_bytecode`` also copies each module's bytecode, since compiling takes longer than a hub is given to start.
+    Python replaces those files atomically, so they are safe to copy.
     """
     for path in _listed(source, pathspecs):
         if not os.path.lexists(source / path):

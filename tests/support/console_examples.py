@@ -10,7 +10,10 @@ OWNER = ROOT / "docs/how-to/owner.md"
 
 
 def sections_of(text: str, level: int) -> dict[str, str]:
-    """Heading, without backquotes: what stands under it up to the next heading of its level or above."""
+    """Map each Markdown heading of ``level``, without backquotes, to its text.
+
+    The text ends at the next heading of the same or a higher level.
+    """
     parts = re.split(rf"^(#{{1,{level}}}) (.*)$", text, flags=re.MULTILINE)[1:]
     thirds = zip(parts[::3], parts[1::3], parts[2::3], strict=True)
     return {title.strip("`"): body for marks, title, body in thirds if len(marks) == level}
@@ -34,9 +37,10 @@ def steps_of(page: Path, section: str = "") -> list[tuple[str, list[str]]]:
 
 
 def matches(expected: list[str], printed: str) -> bool:
-    """``…`` in a line stands for any text, alone on a line for any number of lines.
+    """Return true if ``printed`` matches the ``expected`` lines.
 
-    The watcher speaks up after a moment, so its lines count only where a page shows one.
+    ``…`` within a line stands for any text, and alone on a line for any number of lines. The file watcher reports
+    "somebody unknown" only after a delay, so such lines are ignored unless the page shows one.
     """
     if not any("omebody unknown" in line for line in expected):
         printed = re.sub(r".*omebody unknown.*\n", "", printed)

@@ -17,7 +17,7 @@ PAUSE_S = 0.5
 
 
 def start_hub(box):
-    """50 agents in 5 worktrees hold 1,000 paths by 100 claims."""
+    """Start a hub in which 50 agents in 5 worktrees hold 100 claims, on 1,000 paths in all."""
     box.state.mkdir(parents=True, mode=0o700)
     with running(box.state, clock=None) as rig:
         rig.clock.at = time.time()
@@ -33,7 +33,10 @@ def start_hub(box):
 
 
 def follow(box):
-    """Returns a dict, which gets the name of each `brief_claim` and the monotonic time when the overview showed it."""
+    """Follow the overview in a thread, and return a dict that the thread fills.
+
+    It maps the name of each `brief_claim` to the monotonic time at which the overview first showed it.
+    """
     seen, is_open = {}, threading.Event()
 
     def read():

@@ -15,6 +15,7 @@ def add(box, path):
 
 
 def age(box, root):
+    """Backdate the files in the worktree's Git directory by `AGE_S`."""
     git_dir = box.cwd / ".git/worktrees" / root.name
     then = time.time() - AGE_S
     for file in (*git_dir.rglob("*"), git_dir):

@@ -11,7 +11,10 @@ from tests.support.box import PROGRAMS, Box
 
 
 def git_calls(box: Box, *words: str) -> list[str]:
-    """The arguments of each. The hub must run already, or its calls would count too."""
+    """Run ``synapse-git WORDS``, and return the arguments of each Git process that it starts.
+
+    The hub must be running already, or its calls would count too.
+    """
     real = shutil.which("git", path=box.env["PATH"])
     with tempfile.TemporaryDirectory(dir=box.home) as folder:
         log, wrapper = Path(folder, "log"), Path(folder, "git")

@@ -1,4 +1,4 @@
-"""What tests of the Git hooks share: installing as the command line does, scripts as hooks, files as they were."""
+"""Helpers for tests of the Git hooks: install the guard, write hook scripts, and compare directories."""
 
 from __future__ import annotations
 
@@ -19,18 +19,18 @@ from tests.support.box import Box, Result, called
 GIT = tuple(map(int, subprocess.check_output(["git", "version"], text=True).split()[2].split(".")[:2]))
 """The version of Git that the tests run with."""
 PAST = ("-c", "core.hooksPath=/dev/null", "-c", "hook.synapse-git-prepare-commit-msg.command=true")
-"""What leads any Git past the guard."""
+"""Options with which any version of Git bypasses the guard's hooks."""
 SHELLS = [shell for shell in ("dash", "bash", "bash --posix", "busybox sh") if shutil.which(shell.split()[0])]
-"""Those of the usual ones that are installed."""
+"""The common shells that are installed on this machine."""
 
 
 def wait_long_at_the_pipe(hook: Path) -> None:
-    """For a test that needs the answer on the pipe. On a busy machine, a hook's one second may not be enough."""
+    """Make the hook wait 30 seconds for the hub's answer on the pipe. On a busy machine, one may not be enough."""
     hook.write_bytes(hook.read_bytes().replace(b" sleep 1 >&5", b" sleep 30 >&5"))
 
 
 def installer(argv: list[str]) -> int:
-    """``install``, ``uninstall`` or ``status`` of a directory, with options; it prints the report."""
+    """A ``main`` that runs ``install``, ``uninstall`` or ``status`` on a directory, and prints the report as JSON."""
     verb, root, *options = argv
     try:
         print(json.dumps(getattr(install, verb)(root, os.environ, **dict.fromkeys(options, True))))
@@ -41,7 +41,7 @@ def installer(argv: list[str]) -> int:
 
 
 def act(box: Box, verb: str, cwd: Path | None = None, **given: Any) -> dict[str, Any]:
-    """``install``, ``uninstall`` or ``status``, which must succeed; what it reports."""
+    """Run ``install``, ``uninstall`` or ``status``, assert that it succeeds, and return its report."""
     ended = run(box, verb, cwd, **given)
     assert ended.code == 0, ended.text
     report: dict[str, Any] = ended.json()
@@ -49,19 +49,19 @@ def act(box: Box, verb: str, cwd: Path | None = None, **given: Any) -> dict[str,
 
 
 def run(box: Box, verb: str, cwd: Path | None = None, *, strict: bool = False, **given: Any) -> Result:
-    """The same without looking at how it ends. ``strict``: plumbing is to be refused as well."""
+    """Run ``install``, ``uninstall`` or ``status``, which may fail. With ``strict``, plumbing is refused too."""
     where = box.env | given.get("env", {})
     words = [verb, str(cwd or box.cwd), *["strict"] * strict]
     return called(installer, words, env=where, cwd=cwd or box.cwd)
 
 
 def hooks_dir(box: Box, cwd: Path | None = None) -> Path:
-    """Where Git says that hooks are, which is where other tools install theirs."""
+    """Return the hooks directory that Git reports, which is where other tools install their hooks."""
     return Path(box.done("git", "rev-parse", "--path-format=absolute", "--git-path", "hooks", cwd=cwd).strip())
 
 
 def script(path: Path, body: str) -> Path:
-    """An executable ``sh`` script at ``path``."""
+    """Write an executable ``sh`` script at ``path``."""
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(f"#!/bin/sh\n{body}\n")
     path.chmod(0o755)
@@ -69,7 +69,7 @@ def script(path: Path, body: str) -> Path:
 
 
 def picture(directory: Path) -> dict[str, tuple[str, str]]:
-    """Every entry below ``directory``: its mode, and its content or where it leads."""
+    """Return the mode, and the content or link target, of every file and symlink below ``directory``."""
     found = {}
     for path in sorted(directory.rglob("*")):
         mode = f"{stat.S_IMODE(path.lstat().st_mode):o}"
@@ -87,7 +87,7 @@ def claim(box: Box, agent: str, *paths: str, cwd: Path | None = None, task: str 
 
 
 def refused(ended: Result, *paths: str) -> Result:
-    """``ended`` must be a refusal that names each of ``paths``."""
+    """Assert that the command was refused for a claim conflict, and that the refusal names each of ``paths``."""
     assert ended.code != 0, "it was let through"
     assert "SCOPE_CONFLICT" in ended.err, ended.text
     for path in paths:
@@ -96,13 +96,13 @@ def refused(ended: Result, *paths: str) -> Result:
 
 
 def allowed(ended: Result) -> Result:
-    """``ended`` must have gone through."""
+    """Assert that the command succeeded."""
     assert ended.code == 0, ended.text
     return ended
 
 
 def log(box: Box) -> list[str]:
-    """The lines of the file that the scripts of a test write to, which is emptied."""
+    """Return the lines that the test's scripts have written to ``~/log``, and empty that file."""
     file = box.home / "log"
     lines = file.read_text().splitlines() if file.exists() else []
     file.write_text("")
@@ -110,12 +110,12 @@ def log(box: Box) -> list[str]:
 
 
 def since(*version: int) -> pytest.MarkDecorator:
-    """Skips a test where Git is older."""
+    """Return a mark that skips a test if Git is older than ``version``."""
     return pytest.mark.skipif(version > GIT, reason=f"Git is older than {'.'.join(map(str, version))}")
 
 
 def run_hook_by(box, shell):
-    """The hook that checks commits in the current repository is run by one of `SHELLS` from now on."""
+    """Make ``shell``, one of `SHELLS`, the interpreter of the current repository's prepare-commit-msg hook."""
     program, *options = shell.split()
     launcher = script(box.home / "shell", f'exec {shutil.which(program)} {" ".join(options)} "$@"')
     hook = box.cwd / ".git/hooks/prepare-commit-msg"

@@ -1,4 +1,4 @@
-"""An import-linter contract: a module imports only so many of our modules, directly or through others."""
+"""An import-linter contract that limits how many of our modules a module imports, directly or indirectly."""
 
 from importlinter import Contract, ContractCheck, fields, output
 

@@ -1,12 +1,15 @@
 """A pytest plugin that picks a run's tests: the quick ones, or those of ``--slow``, ``--serial`` or ``--all``.
 
-A test is slow if it can start a hub, which one of its fixtures or the mark ``hub`` tells, or if it is marked ``slow``.
-So are the suites in `_SLOW_SUITES`. The mark ``quick`` overrules all that.
-A `long_only` case runs in the long form, and as a slow test if it is the first of a function that has no other.
-A ``serial`` test races a real deadline, so CI runs it last, with nothing beside it.
+A test is slow if it can start a hub, as one of its fixtures or the mark ``hub`` shows. It is also slow if it is marked
+``slow``, or is in `_SLOW_SUITES`. The mark ``quick`` overrides all of that.
 
-What is left out is deselected, so a skip always means that this machine lacks something. Naming files or tests on the
-command line runs their slow and serial ones too.
+A `long_only` case runs only in the long form of the suite (`tests.faults.scale.LONG`). But if a function has no other
+cases, its first runnable case also runs as a slow test.
+
+A ``serial`` test races a real deadline, so CI runs it last and alone.
+
+Tests that are left out are deselected, so a skip always means that this machine lacks something. Naming files or tests
+on the command line runs their slow and serial tests too.
 """
 
 from __future__ import annotations
@@ -74,7 +77,7 @@ def pytest_collection_modifyitems(config, items):
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_testnodedown(node):
-    """With xdist only the workers collect, and only the controller prints."""
+    """Pass the count of left-out tests on: with xdist, only the workers collect, and only the controller prints."""
     if left_out := getattr(node, "workeroutput", {}).get("left_out"):
         node.config.stash[_LEFT_OUT] = left_out
 
@@ -87,7 +90,7 @@ def pytest_terminal_summary(terminalreporter, config):
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item):
-    """Keep the quick run quick: a test that is in it by default fails if it or its fixtures reach for a hub."""
+    """Keep the quick run quick: fail a test that is quick by default if it or its fixtures could start a hub."""
     is_marked = any(map(item.get_closest_marker, ("quick", "serial", "long_only")))
     with ExitStack() as patches:
         if _is_quick(item) and not is_marked:

@@ -10,7 +10,11 @@ from contextlib import contextmanager
 
 @contextmanager
 def live_view(box, **variables):
-    """It is orphaned, as the person's: every descendant of this process counts as run by its agents."""
+    """Start ``status --watch`` on a pseudo-terminal, and yield the function ``type_until(keys, text)``.
+
+    The process is orphaned so that it counts as the user's. Every descendant of the test's process counts as run by the
+    test's agents.
+    """
     terminal, other_end = pty.openpty()
     env = {"TERM": "xterm", "NO_COLOR": "1", "COLUMNS": "120", "LINES": "16", "GIT_PAGER": "sed s/^/paged:/"}
     start = 'synapse-git status --watch <"$0" >"$0" 2>&1 & echo $!'
@@ -18,7 +22,7 @@ def live_view(box, **variables):
     unread = b""
 
     def type_until(keys, text):
-        """What was shown, up to ``text``."""
+        """Type ``keys``, wait until ``text`` is shown, and return the output up to and including it."""
         nonlocal unread
         os.write(terminal, keys.encode())
         end = time.monotonic() + 30

@@ -1,4 +1,4 @@
-"""Keep a real `run` open while a test plays its command."""
+"""Keep a real `synapse-git run` open while a test acts as its command."""
 
 import subprocess
 from contextlib import contextmanager
@@ -8,7 +8,7 @@ _VARIABLES = ("SYNAPSE_AGENT", "SYNAPSE_TASK", "SYNAPSE_RUNS")
 
 @contextmanager
 def holding(box, *arguments, env=None):
-    """Yields the variables that the run gives to its command."""
+    """Keep ``synapse-git run ARGUMENTS`` running, and yield the variables that it gives to its command."""
     script = "".join(f'echo "${name}"; ' for name in _VARIABLES) + "cat"
     command = ["synapse-git", "run", *arguments, "--", "sh", "-c", script]
     pipe = subprocess.PIPE

@@ -1,4 +1,4 @@
-"""A PostgreSQL server of the tests' own, run without root."""
+"""A private PostgreSQL server for tests, which runs as an unprivileged user."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _NOBODY = 65534
 
 
 def programs() -> Path | None:
-    """Where the server's programs lie; None where PostgreSQL is not installed."""
+    """Return the directory of the server's programs, or None if PostgreSQL is not installed."""
     if found := shutil.which("initdb"):
         return Path(found).resolve().parent
     places = [path for pattern in _PLACES for path in Path("/").glob(pattern[1:])]
@@ -36,7 +36,7 @@ if not find_spec("psycopg"):
 
 
 class Server:
-    """Use it as a context manager. ``port``: at 127.0.0.1, where it is known from the start."""
+    """A server to use as a context manager. It listens on 127.0.0.1 at ``port``, which is known before it starts."""
 
     def __init__(self, port: int = 0) -> None:
         self.port = port or free_port()
@@ -50,7 +50,7 @@ class Server:
             os.chown(self.directory, _NOBODY, _NOBODY)
 
     def __enter__(self) -> Self:
-        # Without an encoding, as a server is made where no locale is set.
+        # Give no encoding, like a server that was set up on a machine without a locale.
         self._run("initdb", "-D", self._data, "-U", "synapse", "-A", "trust", "--no-sync", "--locale=C")
         self.start()
         return self
@@ -65,7 +65,7 @@ class Server:
         subprocess.run([found / program, *arguments], check=True, capture_output=True, cwd=self.directory, **self._as)
 
     def start(self) -> None:
-        """Returns when it takes connections."""
+        """Start the server, and wait until it accepts connections."""
         import psycopg
 
         found = programs()
@@ -94,7 +94,7 @@ class Server:
             time.sleep(0.02)
 
     def follow(self, primary: Server) -> None:
-        """Begin anew as the standby of ``primary``, which from then on waits for it with each commit."""
+        """Discard all data, and restart as a synchronous standby of ``primary``, whose commits then wait for it."""
         self.kill()
         shutil.rmtree(self._data, ignore_errors=True)
         self._run("pg_basebackup", "-D", self._data, "-R", "-c", "fast", "--no-sync", "-d", primary.url("postgres"))
@@ -103,7 +103,7 @@ class Server:
         primary.set("synchronous_standby_names", "*")
 
     def promote(self) -> None:
-        """Be the primary. There is nobody to wait for yet."""
+        """Promote this standby to primary. It has no standby yet, so its commits wait for none."""
         self._run("pg_ctl", "promote", "-D", self._data)
 
     def set(self, name: str, value: str) -> None:
@@ -113,7 +113,7 @@ class Server:
             self._run("pg_ctl", "reload", "-D", self._data)
 
     def signal(self, number: signal.Signals) -> None:
-        """To all its processes."""
+        """Send a signal to the server and to all its child processes."""
         assert self._process is not None
         children = subprocess.run(["pgrep", "-P", str(self._process.pid)], capture_output=True, text=True).stdout
         for pid in (self._process.pid, *map(int, children.split())):
@@ -121,7 +121,7 @@ class Server:
                 os.kill(pid, number)
 
     def kill(self) -> None:
-        """As if its machine had lost its power, but for the page cache."""
+        """Kill the server. This is like a power failure, except that the page cache survives."""
         if self._process is not None:
             self.signal(signal.SIGKILL)
             self._process.wait(_PATIENCE_S)
@@ -131,7 +131,7 @@ class Server:
         return f"postgresql://synapse@127.0.0.1:{self.port}/{name}"
 
     def new(self) -> str:
-        """The address of an empty database."""
+        """Create an empty database, and return its URL."""
         import psycopg
 
         name = f"synapse{next(self._names)}"

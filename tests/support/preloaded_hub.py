@@ -1,9 +1,9 @@
-"""Hubs that start in a tenth of the processor time, forked from a process that has loaded their modules.
+"""Start hubs in a tenth of the processor time, by forking them from a process that has loaded their modules.
 
-So are the runs of the hub's program that work on a journal, such as ``verify``.
+The hub's subcommands that work on a journal, such as ``verify``, are forked in the same way.
 
-Only what starts a hub from within the tests' own process gets such a one. Git hooks, and commands that are processes
-of their own, start theirs as everywhere.
+This applies only to hubs that are started from within the tests' own process. Git hooks, and commands that run as
+separate processes, start their hubs normally.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ DEADLINE_VARIABLE = "SYNAPSE_TEST_DEADLINE_FACTOR"
 _PROGRAM = ["-I", "-m", "synapse_hub"]
 _RUN = ["run", "--detach"]
 _ON_JOURNAL = ("verify", "export", "import", "share", "standby")
-# What a hub loads only when it needs it, most of it once it meets another.
+# Modules that a hub imports only when it needs them, most of them when it first talks to another hub.
 _LOADED_LATE = (
     *("synapse_hub.team.identity", "synapse_hub.team.standby_hubs", "httpx", "httpcore", "anyio._backends._asyncio"),
     *("platformdirs", "uvicorn.lifespan.off", "uvicorn.protocols.websockets.auto"),
@@ -50,7 +50,7 @@ def forked_hubs(deadline_factor: int = 1) -> Iterator[set[int]]:
     if sys.platform != "linux":
         yield hubs
         return
-    spawn, run, lock, adopt = os.posix_spawn, subprocess.run, Lock(), ctypes.CDLL(None).prctl
+    spawn, run, lock, prctl = os.posix_spawn, subprocess.run, Lock(), ctypes.CDLL(None).prctl
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     stretched = os.environ | {DEADLINE_VARIABLE: str(deadline_factor)}
     with ours, theirs, subprocess.Popen([sys.executable, "-I", __file__], stdin=theirs, env=stretched) as parent:
@@ -60,12 +60,12 @@ def forked_hubs(deadline_factor: int = 1) -> Iterator[set[int]]:
         def fork(arguments: list[str], env: Mapping[str, str], directory: str, out: int, err: int) -> int:
             with lock:
                 # The hub has to be our child, as its starter expects, not that of the process which forks it.
-                adopt(_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+                prctl(_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
                 try:
                     socket.send_fds(ours, [json.dumps([arguments, dict(env), directory]).encode()], [out, err])
                     return int(ours.recv(_MESSAGE_BYTES))
                 finally:
-                    adopt(_SET_CHILD_SUBREAPER, 0, 0, 0, 0)
+                    prctl(_SET_CHILD_SUBREAPER, 0, 0, 0, 0)
 
         def posix_spawn(path: str, argv: list[str], env: Mapping[str, str], **given: Any) -> int:
             has_other_factor = env.get(DEADLINE_VARIABLE) not in (None, str(deadline_factor))
@@ -99,7 +99,10 @@ def reap(hubs: set[int]) -> None:
 
 
 def _serve(line: socket.socket) -> int:
-    """Fork for each message: arguments, environment, directory, and two files for output. Ends with the tests."""
+    """Fork a hub for each message, and reply with its PID. Return when the tests close the socket.
+
+    A message has the arguments, the environment, the directory, and two file descriptors for output.
+    """
     gc.disable()
     from synapse_hub.__main__ import main
 
@@ -111,10 +114,10 @@ def _serve(line: socket.socket) -> int:
         text, files, _, _ = socket.recv_fds(line, _MESSAGE_BYTES, 2)
         if not text:
             return 0
-        told, tell = os.pipe()
-        if not (between := os.fork()):
+        pid_reader, pid_writer = os.pipe()
+        if not (intermediate := os.fork()):
             if hub := os.fork():
-                os.write(tell, str(hub).encode())
+                os.write(pid_writer, str(hub).encode())
                 os._exit(0)
             arguments, env, directory = json.loads(text)
             _become(env, directory, *files)
@@ -122,14 +125,14 @@ def _serve(line: socket.socket) -> int:
             sys.stdout.flush()
             # Tidying up the interpreter would copy all of the memory that is shared with the others.
             os._exit(status)
-        os.waitpid(between, 0)
-        line.send(os.read(told, 99))
-        for file in (told, tell, *files):
+        os.waitpid(intermediate, 0)
+        line.send(os.read(pid_reader, 99))
+        for file in (pid_reader, pid_writer, *files):
             os.close(file)
 
 
 def _warm_up() -> None:
-    """Import and compile once what each hub would at its first use."""
+    """Import and compile in advance what each hub would otherwise load on first use."""
     import msgspec
 
     from synapse_git.base import shared_mounts
@@ -154,7 +157,7 @@ def _warm_up() -> None:
 
 
 def _become(env: dict[str, str], directory: str, out: int, err: int) -> None:
-    """What is settled when a process starts, for one that did not start with ``env``."""
+    """Make a forked process behave as if it had been started with this environment, directory and output."""
     from synapse_git.base.libgit2 import pygit2
 
     option, level = pygit2.enums.Option, pygit2.enums.ConfigLevel

@@ -37,7 +37,7 @@ def main() -> int:
 
 
 def _play(command: list[str]) -> str:
-    """What a terminal is sent."""
+    """Run ``command`` on a pseudo-terminal, and return its output with the escape sequences."""
     said = bytearray()
 
     def read(terminal: int) -> bytes:
@@ -53,7 +53,7 @@ def _play(command: list[str]) -> str:
 
 
 def draw(shown: str) -> str:
-    """An SVG picture of it."""
+    """Render terminal output with ANSI styles as an SVG picture."""
     lines = shown.splitlines()
     height = (len(lines) + 1) * _LINE
     width = max(len(Text.from_ansi(line)) for line in lines) * _LETTER + 2 * _MARGIN

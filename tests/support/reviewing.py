@@ -1,4 +1,4 @@
-"""A person who reviews an agent's turns in the page."""
+"""Helpers for tests in which the user reviews an agent's turns in the web page."""
 
 from contextlib import contextmanager
 
@@ -7,7 +7,7 @@ from tests.simulated_agent.routes import OwnProcess
 
 
 def start_agent(box, cwd=None):
-    """It has a process of its own, so the commands of this process are the person's."""
+    """Start an agent in a separate process, so that the test's own commands count as the user's."""
     return SimulatedAgent.started(box, cwd, route=OwnProcess, batches=False)
 
 
@@ -19,4 +19,5 @@ def turn(agent, prompt):
 
 
 def link(box, *options, **given):
+    """Run ``synapse-git web``, and return the page's URL."""
     return box.done("synapse-git", "web", "--no-browser", *options, **given).strip()

@@ -32,7 +32,7 @@ DISCOUNTED = """        full = sum(map(price_of, self.items))
 
 
 def create(box: Box) -> None:
-    """The guarded repository ``shop``, which becomes the box's directory."""
+    """Create the repository ``shop`` with the guard installed, and make it the box's working directory."""
     root = box.cwd = box.home / "shop"
     box.done("git", "init", "-q", root, cwd=box.home)
     box.write("shop/cart.py", CART)
@@ -44,11 +44,15 @@ def create(box: Box) -> None:
 
 
 def as_person(box: Box, command: str) -> str:
-    """Its output. It is orphaned, since every descendant of this process counts as run by its agents."""
+    """Run a shell command as the user, and return its output.
+
+    The command is orphaned, since every descendant of the test's process counts as run by the test's agents.
+    """
     return box.done("sh", "-c", f"({command}) 2>&1 &")
 
 
 def in_worktree(box: Box, branch: str, prompt: str) -> SimulatedAgent:
+    """Start an agent in a new worktree on a new ``branch``, and give it ``prompt``."""
     root = box.home / f"shop-{branch}"
     box.done("git", "worktree", "add", "-q", "-b", branch, root)
     agent = SimulatedAgent.started(box, root)
@@ -57,7 +61,7 @@ def in_worktree(box: Box, branch: str, prompt: str) -> SimulatedAgent:
 
 
 def add_coupons(agent: SimulatedAgent) -> None:
-    """Three turns, the first of which has begun. The last one goes on."""
+    """Have the agent add coupons in three turns. The first must have begun already, and the last stays open."""
     agent.write("shop/coupons.py", 'COUPONS = {"WELCOME": 0.1, "STAFF": 0.25}\n')
     agent.run("git add shop/coupons.py && git commit -qm 'List the coupons'")
     agent.event("Stop")
@@ -73,7 +77,10 @@ def add_coupons(agent: SimulatedAgent) -> None:
 
 
 def four_worktrees(box: Box) -> list[SimulatedAgent]:
-    """Beside main: one branch at work, one that failed the tests, and one that has landed."""
+    """Create the shop with three more worktrees, and return their agents.
+
+    One branch is being worked on, one has failed the landing's tests, and one has landed.
+    """
     create(box)
     box.done("git", "config", "synapse.land.test", "test ! -e shop/search.py")
     coupons = in_worktree(box, "coupons", "Add coupons to the cart")

@@ -10,9 +10,9 @@ from pathlib import Path
 
 
 class Stopwatch:
-    """Elapsed time, less the time that threads of this process and of ``pids`` were waiting for a processor.
+    """Measures elapsed time, minus the time that threads of this process and of ``pids`` waited for a processor.
 
-    Only Linux tells that time. Elsewhere the watch stands still, so no limit is ever exceeded.
+    Only Linux reports that waiting time. Elsewhere the elapsed time is always 0, so no limit is ever exceeded.
     """
 
     def __init__(self, *pids: int) -> None:

@@ -1,4 +1,4 @@
-"""Give hooks and commands more time in tests, so that a busy machine fails none.
+"""Give hooks and commands more time in tests, so that a busy machine does not make tests fail.
 
 A test that checks a deadline or waits one out is marked ``real_deadlines``. A hub keeps the factor that it started
 with, so such a test needs a hub of its own, or the mark on its whole module.

@@ -16,7 +16,7 @@ esac
 
 
 def provide(box: Box) -> None:
-    """Put them first on the box's PATH."""
+    """Put the stand-ins first on the box's PATH."""
     box.write("bin/systemctl", _SYSTEMCTL).chmod(0o755)
     box.write("bin/loginctl", _LOGINCTL).chmod(0o755)
     box.env["PATH"] = f"{box.cwd}/bin:{box.env['PATH']}"

@@ -1,4 +1,4 @@
-"""Tests wait for a condition, and not for a while."""
+"""Helpers that wait for a condition, so that tests need not sleep for a fixed time."""
 
 import time
 from collections.abc import Callable
@@ -12,7 +12,10 @@ _USUAL_PAUSE_S = 0.05
 
 
 def until(condition: Callable[[], T], timeout_s: float = 30.0) -> T:
-    """The first true value of ``condition``. Fails only if an attempt that began after the timeout is false too."""
+    """Poll ``condition``, and return its first true value.
+
+    Fails only once an attempt that began after the timeout is false too.
+    """
     began, pause_s = time.monotonic(), _FIRST_PAUSE_S
     while True:
         waited_s = time.monotonic() - began
@@ -33,6 +36,6 @@ def until_housekeeping_has_run(box: Box) -> None:
 
 
 def until_files_are_newer(box: Box) -> None:
-    """A file written afterwards is younger than all that has happened so far. File times lag behind the clock."""
+    """Wait until a new file's mtime is later than the time of this call. File times lag behind the clock."""
     now_ns = time.time_ns()
     until(lambda: box.write("clock", cwd=box.home).stat().st_mtime_ns > now_ns)

@@ -20,7 +20,7 @@ HEADER = "diff --git a/file b/file\n--- a/file\n+++ b/file\n@@ -1 +1 @@\n"
         pytest.param("-" + "a," * 50_000 + "\n+" + "a;" * 50_000, [], id="minified"),
     ],
 )
-def test_only_what_differs_in_similar_lines_is_marked(hunk, marked):
+def test_only_the_differing_words_of_similar_lines_are_marked(hunk, marked):
     patch = f"{HEADER}{hunk}\n" * 2
     lines = patch.split("\n")
     found = sorted(changed_words.find(patch).items())

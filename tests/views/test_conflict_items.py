@@ -1,4 +1,4 @@
-"""One conflict is one item, and only while it lasts."""
+"""Test that `status` lists a conflict as one "needs you" item, and only while the conflict exists."""
 
 import pytest
 
@@ -16,7 +16,7 @@ def items(box):
     return [(item["text"], item["advice"]) for item in box.synapse("status", "--json").json()["needs_you"]]
 
 
-def test_a_conflict_is_listed_once_and_is_gone_at_the_next_look(box):
+def test_a_conflict_is_listed_once_and_disappears_when_resolved(box):
     box.done("git", "branch", "backup", "one")
     assert items(box) == [("one and two conflict in src/a.py", "See: synapse-git conflicts")]
     box.write("../two/src/a.py", "one\n")
@@ -25,7 +25,7 @@ def test_a_conflict_is_listed_once_and_is_gone_at_the_next_look(box):
     assert not any(row["conflicts"] for row in (*document["branches"], *document["worktrees"]))
 
 
-def test_a_landing_that_failed_at_a_conflict_is_no_second_item(box):
+def test_a_failed_landing_and_its_conflict_are_one_item(box):
     as_person(box, "synapse-git land one; synapse-git land two")
     ((text, advice),) = items(box)
     assert text == "two did not land" and advice.startswith("Resolve the conflict. Try again: ")
@@ -34,7 +34,7 @@ def test_a_landing_that_failed_at_a_conflict_is_no_second_item(box):
     assert "two and main conflict in 1 file" in box.synapse("conflicts").out
 
 
-def test_a_fetched_branch_is_shown_only_where_it_conflicts(box):
+def test_a_fetched_branch_is_shown_only_if_it_conflicts(box):
     box.done("git", "remote", "add", "origin", box.home / "origin.git")
     box.done("sh", "-ec", "git update-ref refs/remotes/origin/ana two; git worktree remove ../two; git branch -D two")
     assert items(box) == [("one and origin/ana conflict in src/a.py", "Whoever merges second resolves it.")]

@@ -1,4 +1,4 @@
-"""Where a turn's hunks are in the present file, and what has become of them."""
+"""Test how a turn's hunks are located in the current file, and classified as present, edited or gone."""
 
 import difflib
 import random
@@ -14,7 +14,7 @@ def hunks_of(old, new, present):
     return hunk_states.find(patch(3), patch(10_000), present)
 
 
-def test_each_hunk_has_the_state_and_place_that_it_was_given():
+def test_the_state_and_position_of_random_hunks_are_found():
     for seed in range(300):
         rng = random.Random(seed)
         old, new, present, expected = [], [], [], []
@@ -40,7 +40,7 @@ def test_of_two_equal_hunks_only_the_undone_one_is_gone():
     assert [hunk.state for hunk in hunks] == ["gone", "present"]
 
 
-def test_the_lines_to_undo_stay_clear_of_the_next_hunk():
+def test_the_lines_to_undo_do_not_overlap_a_neighbouring_hunk():
     first, second = hunks = hunks_of([*"aXbcYd"], [*"abcd"], [*"abcd"])
     assert hunk_states.lines_to_undo(first, hunks)[1] < second.first
     assert hunk_states.lines_to_undo(second, hunks)[0] > first.last

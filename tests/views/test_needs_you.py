@@ -1,4 +1,4 @@
-"""The list of what needs the person: when an item appears, when it ends, and who is told."""
+"""Test the "needs you" list of `status`: when an item appears, when it is removed, and how the user is notified."""
 
 import json
 import time
@@ -44,7 +44,7 @@ def own_branch(box):
     as_person(box, "git worktree add -q ../own && cd ../own && echo 1 >x && git add x && git commit -qm x")
 
 
-def test_a_finished_turn_is_new_until_it_is_seen_or_answered(box, agent):
+def test_a_finished_turn_is_listed_until_seen_or_answered(box, agent):
     turn(agent, "a.txt", "Stuck:\n\x1b[2Jtwo tests fail")
     status = box.synapse("status", "--json").json()
     assert status["needs_you"] == listed(box)
@@ -78,7 +78,8 @@ def test_a_finished_turn_is_new_until_it_is_seen_or_answered(box, agent):
     assert unseen(box) == [("claude-1", [3])]
 
 
-def test_a_turn_ends_with_the_persons_commit_undo_or_landing_and_not_with_the_agents_own(box, agent):
+def test_the_users_commit_undo_or_merge_clears_a_finished_turn(box, agent):
+    """The agent's own commit does not clear it."""
     turn(agent, "a.txt")
     turn(agent, "a.txt", "Again.")
     as_person(box, "synapse-git undo claude-1 --last")
@@ -98,7 +99,7 @@ def test_a_turn_ends_with_the_persons_commit_undo_or_landing_and_not_with_the_ag
 
 
 @pytest.mark.parametrize("before_push", ["true", "git commit -q --amend -m reworded"])
-def test_a_turn_that_the_agent_has_committed_ends_with_its_push(box, agent, before_push):
+def test_a_push_clears_a_turn_that_the_agent_committed(box, agent, before_push):
     as_person(box, "git clone -q --bare . ../hosted.git && git remote add hosted ../hosted.git && git fetch -q hosted")
     agent.play_turn("write a", ["echo a >a.txt", "git add a.txt && git commit -qm a"])
     assert unseen(box) == [("claude-1", [1])]
@@ -118,7 +119,7 @@ def test_after_a_day_only_an_uncommitted_turn_is_still_listed(box, agent, monkey
             assert [finished.turn.agent for finished in found] == agents
 
 
-def test_a_question_lasts_until_the_one_who_asked_goes_on(box, agent):
+def test_a_question_is_listed_until_the_asking_agent_continues(box, agent):
     agent.event("UserPromptSubmit", prompt="work")
     agent.event("Notification", notification_type="idle_prompt")
     assert listed(box) == []
@@ -139,7 +140,7 @@ def test_a_question_lasts_until_the_one_who_asked_goes_on(box, agent):
     assert listed(box) == []
 
 
-def test_our_question_is_one_item_and_log_tells_that_it_was_declined(box, agent):
+def test_a_guard_question_is_listed_once_and_logged_as_declined(box, agent):
     box.write("README.md", "# My shop\n")
     agent.event("UserPromptSubmit", prompt="clean up")
     agent.begin_command("git reset --hard")
@@ -149,7 +150,9 @@ def test_our_question_is_one_item_and_log_tells_that_it_was_declined(box, agent)
     assert "claude-1 asked you, and was declined: " in as_person(box, "synapse-git log")
 
 
-def test_errors_losses_and_failed_landings_are_dismissed_and_later_ones_are_not(box, agent):
+def test_seen_dismisses_current_errors_losses_and_failed_landings(box, agent):
+    """Errors and losses that happen afterwards are listed again."""
+
     def lose(path):
         box.write(path, "call the bank about the fees\n")
         agent.run_script(f"rm {path}")
@@ -176,7 +179,7 @@ def test_errors_losses_and_failed_landings_are_dismissed_and_later_ones_are_not(
     until(lambda: [item["text"] for item in listed(box)] == ["claude-1 took away your work in second.txt"])
 
 
-def test_no_answer_is_kept_with_show_task_off(box, agent):
+def test_the_agents_answer_is_not_stored_if_show_task_is_off(box, agent):
     box.done("git", "config", "synapse.guard.showTask", "false")
     agent.event("UserPromptSubmit", prompt="work")
     agent.append("a.txt")
@@ -208,7 +211,7 @@ def test_each_new_item_notifies_once_also_across_a_restart(box):
     ]
 
 
-def test_status_and_log_leave_out_automatic_claims_and_checks_unless_asked(box, agent):
+def test_status_and_log_show_automatic_claims_and_checks_only_if_verbose(box, agent):
     turn(agent, "a.txt")
     for command in ("status", "log"):
         quiet, verbose = (as_person(box, f"synapse-git {command} {flag}") for flag in ("", "-v"))
@@ -221,7 +224,7 @@ def test_status_and_log_leave_out_automatic_claims_and_checks_unless_asked(box, 
     assert "synapse-git land own" in during and "landing:" not in during and "a command" not in during
 
 
-def test_the_page_groups_by_repository_and_an_item_selects_what_is_new(box, agent, chromium):
+def test_the_page_groups_by_repository_and_an_item_opens_its_diff(box, agent, chromium):
     agent.event("UserPromptSubmit", prompt="work")
     agent.event("Notification", notification_type="permission_prompt")
     blog = box.init("blog")
@@ -248,7 +251,8 @@ def test_the_task_is_the_last_prompt_of_more_than_five_words():
     assert (task.task, task.shown) == ("hi", "now add coupons to the cart")
 
 
-def test_a_mark_never_goes_back_and_a_damaged_or_newer_file_hides_nothing(box):
+def test_seen_marks_never_decrease_and_unreadable_files_count_as_empty(box):
+    """A file is unreadable if it is damaged or has a newer format. `status` mentions the newer format."""
     marks.SEEN.add(box.env, {"a": 5.0})
     marks.SEEN.add(box.env, {"a": 3.0, "b": 1.0})
     assert marks.SEEN.read(box.env) == {"a": 5.0, "b": 1.0}

@@ -1,4 +1,4 @@
-"""One problem is one item of what needs the person, and what is no problem is none."""
+"""Test that each problem gives exactly one "needs you" item, and that harmless events give none."""
 
 import time
 
@@ -28,7 +28,7 @@ def test_a_failed_turn_with_changes_is_one_item_until_its_branch_lands(box):
 
 
 @pytest.mark.parametrize("merge", MERGES)
-def test_only_a_merge_after_the_failed_turn_ends_its_item(box, merge):
+def test_only_a_merge_after_the_failed_turn_clears_its_item(box, merge):
     shop.create(box)
     agent = shop.in_worktree(box, "search", "Add a search")
     agent.write("search.py")
@@ -49,7 +49,8 @@ def test_only_a_merge_after_the_failed_turn_ends_its_item(box, merge):
 
 
 @pytest.mark.parametrize("merge", MERGES)
-def test_a_failed_landing_stands_for_its_break_until_the_branch_is_merged(box, merge):
+def test_a_failed_landing_replaces_the_conflict_item_until_merged(box, merge):
+    """The conflict is not textual: the branch calls a function that main has renamed."""
     shop.create(box)
     box.write("prices.py", "def clamp(price):\n    return price\n")
     as_person(box, "git add . && git commit -qm prices && git worktree add -q ../own")
@@ -63,7 +64,7 @@ def test_a_failed_landing_stands_for_its_break_until_the_branch_is_merged(box, m
     assert items(box) == []
 
 
-def test_the_persons_edit_in_their_own_claim_is_no_warning(box):
+def test_the_users_edit_of_their_own_claimed_file_causes_no_warning(box):
     shop.create(box)
     agent = SimulatedAgent.started(box)
     box.done("synapse-git", "claim", "README.md")

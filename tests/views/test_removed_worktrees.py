@@ -1,4 +1,4 @@
-"""`recover` lists the commits that went with a worktree."""
+"""Test that `recover` lists the commits that were lost when a worktree was removed."""
 
 import pytest
 
@@ -41,7 +41,7 @@ def recorded(box):
         [REMOVE, "git gc -q --prune=now"],
     ],
 )
-def test_commits_that_are_held_merged_or_pruned_are_not_listed(box, recorded, lines):
+def test_referenced_merged_or_pruned_commits_are_not_listed(box, recorded, lines):
     sh(box, *lines)
     assert listed(box) == []
 
@@ -68,14 +68,14 @@ def test_the_command_names_a_branch_that_git_can_create(box, recorded, name, oth
 
 
 @pytest.mark.parametrize("commit", [COMMIT, "git -C ../side commit -q --amend -m other", "true"])
-def test_a_commit_is_found_of_which_only_the_start_was_seen(box, recorded, commit):
+def test_a_commit_is_found_even_if_only_its_start_was_recorded(box, recorded, commit):
     note(recorded, is_committing=True)
     note(recorded)
     tip = sh(box, commit, "git rev-parse side", REMOVE)
     assert [removed["tip"] for removed in listed(box)] == [tip]
 
 
-def test_a_removal_is_listed_unless_the_person_said_yes(box, repo):
+def test_a_removal_is_listed_unless_the_user_approved_it(box, repo):
     tip = sh(box, ADD, COMMIT, "git rev-parse side", REMOVE)
     assert f'side was at {tip[:12]} "work"' in box.synapse("recover").out
     assert box.synapse("status", "--json").json()["needs_you"] == []

@@ -12,7 +12,7 @@ def coloured(patch):
     return found
 
 
-def test_each_side_is_coloured_by_itself_in_the_language_of_its_file(box, monkeypatch):
+def test_old_and_new_lines_are_coloured_separately_by_file_type(box, monkeypatch):
     monkeypatch.setattr(syntax_colours, "_TIMEOUT_S", 60)
     box.cwd = box.init()
     box.write('a "ü".py', '\nx = """\n')
@@ -29,6 +29,6 @@ def test_each_side_is_coloured_by_itself_in_the_language_of_its_file(box, monkey
 
 
 @pytest.mark.slow
-def test_a_patch_stays_plain_when_the_time_is_up(monkeypatch):
+def test_a_patch_is_not_coloured_after_a_timeout(monkeypatch):
     monkeypatch.setattr(syntax_colours, "_TIMEOUT_S", 0.001)
     assert coloured("+++ b/slow.py\n@@ -0,0 +1 @@\n+pass\n") == []

@@ -1,4 +1,4 @@
-"""The person takes back recent work, with each form of ``undo``."""
+"""A step in which the user undoes recent work, with one of the forms of ``undo`` in `_FORMS`."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.simulated_days.steps.drawing import Impossible, Theme, offers, one_of
 
 @step(12, Theme.CHECKOUT, basic=False)
 def take_back(day: Day) -> None:
-    """Draw forms until one fits the turn."""
+    """Undo a recent turn. Draw forms of ``undo`` until one is possible for that turn."""
     turn = sessions.a_finished_turn(day)
     day.facts.ended_turns.remove(turn)
     while True:
@@ -130,7 +130,7 @@ def _after_a_dry_run(day: Day, turn: Turn) -> Act:
 
 
 def _by_an_agent(day: Day, turn: Turn) -> Act:
-    """The person asks the turn's own session, or the next one."""
+    """The user asks an agent to run the undo: the turn's own session, or a new one."""
     _from_then_on(day, turn)
     if turn.session in day.sessions and day.chance(0.5):
         session = prompted(day, turn.session)
@@ -142,9 +142,10 @@ def _by_an_agent(day: Day, turn: Turn) -> Act:
 
 
 def _with_the_keys(day: Day, turn: Turn) -> Act:
-    """Bare ``undo``, then ``redo``, and ``undo`` again.
+    """Run a bare ``undo``, then ``redo``, and ``undo`` again, as with an editor's undo keys.
 
-    A release without them gets the long spellings, in as many acts, so that a seed plays the same day with both.
+    A release that lacks these short forms gets the long ones, in the same number of acts. So a seed plays the same day
+    with both releases.
     """
     machine, root = turn.session.machine, turn.session.root
     is_newest = [other for other in day.facts.listed_turns if other.session.machine is machine][-1] is turn
@@ -193,7 +194,10 @@ def _undo(day: Day, turn: Turn, options: str) -> Act:
 
 
 def _from_then_on(day: Day, first: Turn) -> list[Turn]:
-    """This turn and its session's later ones. Raises: Impossible, if another session has its name now."""
+    """Return the turn ``first`` and its session's later turns.
+
+    Raises: Impossible, if another session has since been given the same agent name.
+    """
     turns = []
     for turn in (*day.facts.listed_turns[day.facts.listed_turns.index(first) :], *day.facts.open_turns.values()):
         if turn.session is first.session:
@@ -204,7 +208,7 @@ def _from_then_on(day: Day, first: Turn) -> list[Turn]:
 
 
 def _a_written_file(day: Day, turn: Turn) -> tuple[str, dict[int, str]]:
-    """A path, and the turn's uncommitted marks in it by their line numbers."""
+    """Draw a file with uncommitted marks of the turn. Return its path, and those marks by line number."""
     worktree = day.worktree(turn.session.root)
     written = turn.wrote - day.oracle.marks(worktree.head) - worktree.copies
     path = one_of(day, [path for path in worktree.sources if worktree.files[path] & written])

@@ -1,4 +1,4 @@
-"""An agent brings new commits into a checkout in which another agent is editing."""
+"""Steps that bring new commits into a checkout in which an agent is editing."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _PULLS = (
 
 @step(3, Theme.CHECKOUT, basic=False)
 def pull_beside_a_working_agent(day: Day) -> None:
-    """The commits may not be fetched yet. If the pull is refused or fails, the agent runs the printed command."""
+    """An agent pulls commits that may not be fetched yet. If that fails, it runs the suggested command."""
     root, upstream = _a_tracking_checkout(day)
     with _two_agents(day, root, upstream, shares_file=0.3) as (puller, writer):
         if day.chance(0.6):
@@ -68,7 +68,10 @@ def land_a_branch_beneath_work(day: Day) -> None:
 
 
 def _a_tracking_checkout(day: Day) -> tuple[Path, str]:
-    """Draw a checkout, with the remote branch that it tracks. One that has none gets its base. Raises: Impossible."""
+    """Draw a checkout, and return its root and its upstream branch.
+
+    If it has no upstream, its base is made the upstream. Raises: Impossible.
+    """
     worktree = a_worktree(day, lambda tree: tree.branch and not tree.unmerged)
     upstream = worktree.machine.run("git rev-parse --abbrev-ref @{upstream}", worktree.root).out.strip()
     if upstream not in day.now.remote:
@@ -80,9 +83,10 @@ def _a_tracking_checkout(day: Day) -> tuple[Path, str]:
 
 @contextmanager
 def _two_agents(day: Day, root: Path, upstream: str, shares_file: float = 0.9) -> Iterator[tuple[Session, Session]]:
-    """After a colleague's push: an agent that may have a commit to push, and one with uncommitted lines.
+    """Have the colleague push to ``upstream``, and then yield two new agents in the checkout.
 
-    ``shares_file``: the chance that the colleague has changed the file with those lines.
+    The first may have a commit to push, and the second has uncommitted lines. ``shares_file`` is the probability that
+    the colleague has changed the file with those lines.
     """
     colleague = day.project.colleague
     remote, _, branch = upstream.partition("/")
@@ -119,7 +123,10 @@ def _edit(day: Day, writer: Session, path: str) -> None:
 
 
 def _a_change(day: Day, actor: Actor, root: Path, path: str) -> tuple[str, str, str]:
-    """Mostly add a line, the colleague at the top and an agent further down. One conflict stops all later updates."""
+    """Draw an edit that seldom conflicts, since one conflict would block all later updates.
+
+    Usually it adds a line: the colleague's at the top of the file, and an agent's further down.
+    """
     if day.chance(_MAY_CONFLICT):
         return editing.a_change(day, actor, root, path)
     lines = (root / path).read_bytes().decode().splitlines(keepends=True)
@@ -129,7 +136,10 @@ def _a_change(day: Day, actor: Actor, root: Path, path: str) -> tuple[str, str, 
 
 
 def _update(day: Day, updater: Session, writer: Session, command: str) -> Act:
-    """A landing of the upstream is held to the properties of a pull: it only moves lines, and belongs to no turn."""
+    """Run a pull or a landing of the upstream, and check it.
+
+    Such a landing is judged like a pull: it only moves lines, and belongs to no turn.
+    """
     act = day.run(updater, updater.root, command, Kind.GIT)
     updater.heard.clear()  # the step follows the advice itself
     chores.end_conflict(day, updater, updater.root)
@@ -138,7 +148,7 @@ def _update(day: Day, updater: Session, writer: Session, command: str) -> Act:
 
 
 def _check(day: Day, act: Act, writer: Session) -> None:
-    """The files keep the uncommitted changes and get the new commits, and each change keeps its writer."""
+    """Check that the update kept the uncommitted changes and their writers, and left no new ones."""
     before, after = act.before.worktrees[writer.root], day.worktree(writer.root)
     tool = "landings" if "synapse-git land" in act.command else "pulls"
     day.count("rate", f"{tool} beside a working agent")
