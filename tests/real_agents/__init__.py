@@ -1,1 +1,1 @@
-"""Our hooks in the coding agents' own programs. Run by ``nox -s agents``, and by no other test."""
+"""Tests our hooks in the real coding agents. Only ``nox -s agents`` runs this package."""

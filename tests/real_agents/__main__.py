@@ -1,6 +1,9 @@
-"""``python -m tests.real_agents FOLDER [NAME…]``: what holds in which coding agent, as a table. 1, if not all of it.
+"""Runs real coding agents against our hooks, and prints a table of the checks that each one passes.
 
-ana has claimed src/b.py, and a person is at work on notes.md. ``FOLDER``: where the agents' programs are installed.
+Usage: ``python -m tests.real_agents FOLDER [NAME…]``. The agents' programs are installed in ``FOLDER``. The exit status
+is 1 if any check fails.
+
+In the scenario, ana has claimed src/b.py, and the user has an uncommitted edit of notes.md. Read `look` first.
 """
 
 from __future__ import annotations
@@ -33,7 +36,7 @@ fs.writeFileSync(to, zlib.brotliDecompressSync(fs.readFileSync(from)), {mode: 0o
 
 
 def install(folder: Path, program: Program) -> Path:
-    """The agent's program, fetched once. No script of any package is run."""
+    """Install the agent's npm package once, and return its executable. No package script is run."""
     place = folder / program.package.replace("/", "+")
     executable = place / "node_modules" / program.path
     if not (place / "done").exists():
@@ -47,7 +50,10 @@ def install(folder: Path, program: Program) -> Path:
 
 
 def look(program: Program, executable: Path, box: Box, colleague: Box) -> dict[str, bool | float]:
-    """What holds, by what it is called in the table; and a figure. ``colleague`` has the repository, no synapse-git."""
+    """Run one agent through the scenario, and return each check's result or timing by its row in the table.
+
+    ``colleague`` is an account that gets a copy of the repository, but has not set up synapse-git.
+    """
     repo = box.cwd = box.init()
     for name in "cde":
         box.write(f"src/{name}.py", f"{name} = 1\n")
@@ -128,7 +134,10 @@ def look(program: Program, executable: Path, box: Box, colleague: Box) -> dict[s
 
 
 def _files(root: Path) -> dict[str, bytes]:
-    """What agents are told by the repository, and Git what to pass over; less what OpenCode puts beside its plugins."""
+    """Read the agents' configuration files in the repository, and Git's exclude file.
+
+    `.gitignore` files are left out, since OpenCode creates one beside its plugins.
+    """
     found = [path for path in root.glob(".*/**/*") if path.is_file() and ".git" not in path.relative_to(root).parts]
     found = [path for path in found if path.name != ".gitignore"]
     return {str(path): path.read_bytes() for path in [*found, root / ".git/info/exclude"]}
@@ -153,7 +162,7 @@ echo "${took[*]} $1 $2 ${given//$'\\n'/ }" >>"$0.times"
 
 
 def _time_hooks(box: Box) -> Path:
-    """Where each of our hooks writes down how long it took."""
+    """Wrap our hook launcher in a timing script, and return the file in which it logs the durations."""
     launcher = box.home / ".local/share/synapse-git/agent-hook"
     launcher.rename(f"{launcher}.real")
     launcher.write_text(_TIMED.replace("@PYTHON@", sys.executable))
@@ -162,7 +171,7 @@ def _time_hooks(box: Box) -> Path:
 
 
 def _share(times: Path, which: int) -> float:
-    """How long the hook before an edit (0) or a shell (2) took, as a part of a bare Python's start. Medians."""
+    """Return the median time of the pre-edit hook (0) or of a shell (2), relative to a bare Python's start."""
     taken = []
     for line in times.read_text().splitlines() if times.exists() else ():
         *took, harness, event, given = line.split(" ", 5)
@@ -177,7 +186,7 @@ def _share(times: Path, which: int) -> float:
 
 
 def _run(program: Program, executable: Path, box: Box, url: str) -> str:
-    """All that the agent prints."""
+    """Run the agent with the model at ``url``, and return everything that it prints."""
     env = program.configure(box, url)
     try:
         return box.run(executable, *program.arguments, "Work [[main]]", env=env, timeout_s=_LONGEST_S).text
@@ -187,7 +196,7 @@ def _run(program: Program, executable: Path, box: Box, url: str) -> str:
 
 
 def _claims(said: str) -> list[dict[str, list[str]]]:
-    """Those in the JSON that a command printed, whatever the agent put around it."""
+    """Extract the claims from the output of `status --json`, whatever the agent has wrapped it in."""
     # Some agents escape the output once more. Only the claims are read: unescaping breaks a prompt that has quotes.
     text = said.replace('\\"', '"').replace("\\n", "\n")
     _, _, rest = text.partition('"claims":')
@@ -198,12 +207,13 @@ def _claims(said: str) -> list[dict[str, list[str]]]:
 
 
 def _automatic(box: Box) -> bool:
+    """Return true if any automatic claim is still held."""
     claims = box.synapse("status", "--json").json()["claims"]
     return any(one["task_id"].startswith("auto:") for one in claims)
 
 
 def _soon(holds: Callable[[], bool]) -> bool:
-    """A session that ends without a word is noticed within ten seconds."""
+    """Poll ``holds`` for up to 12 seconds. A session that ends without a hook is noticed within ten."""
     patience = time.monotonic() + 12
     while not (found := holds()) and time.monotonic() < patience:
         time.sleep(0.5)
@@ -211,7 +221,7 @@ def _soon(holds: Callable[[], bool]) -> bool:
 
 
 def _cell(found: bool | float | None) -> str:
-    """`None`: not tried."""
+    """Format a result for the table. `None` means that the check was not run."""
     if isinstance(found, float):
         return f"{found:.2f}"
     return "–" if found is None else "yes" if found else "**no**"

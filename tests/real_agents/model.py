@@ -1,7 +1,7 @@
-"""A model that knows nothing: it has an agent call the tools of a script, one after the other, and then says "Done.".
+"""A fake language model that makes an agent call the tools of a script in order, and then says "Done.".
 
-Speaks Anthropic's Messages, OpenAI's Responses and Chat Completions, and Gemini's generateContent, on 127.0.0.1 only.
-How far a conversation has come is read off itself: by the results of tools that are in it.
+It implements Anthropic's Messages, OpenAI's Responses and Chat Completions, and Gemini's generateContent, and listens
+only on 127.0.0.1. It finds the next step of a script by counting the tool results in the request.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from typing import Any, NamedTuple, Self
 
 
 class Call(NamedTuple):
-    """``given``: the tool's arguments, or the text that a tool without arguments by name takes."""
+    """A tool call in a script. ``given`` holds its named arguments, or the text for a tool that takes plain text."""
 
     tool: str
     given: Any
@@ -29,12 +29,17 @@ _USAGE = {"input_tokens": 1, "output_tokens": 1}
 
 
 class Model:
-    """``scripts``: what is called, by the name that stands as [[NAME]] in a prompt.
+    """The fake model's HTTP server, as a context manager.
 
-    ``heard``: by script, what came of each call. ``prompts``: whatever agents said in requests with tools.
-    ``requests``: how many answers were asked for, titles and summaries included.
-    ``may_finish``: while it is cleared, the last answer of a turn is held back.
-    ``before_call``: gets a script's name and a call's number before that call is sent, and may delay it.
+    Args:
+        scripts: The calls of each script. A prompt selects a script with [[NAME]].
+        before_call: Gets a script's name and a call's number before that call is sent, and may delay it.
+
+    Attributes:
+        heard: For each script, the result of each call.
+        prompts: The body of each request that offered tools and named a script.
+        requests: How many answers were asked for, titles and summaries included.
+        may_finish: While this event is cleared, the last answer of a turn is held back.
     """
 
     def __init__(
@@ -61,7 +66,7 @@ class Model:
         self._server.server_close()
 
     def answer(self, path: str, body: dict[str, Any]) -> list[Event] | dict[str, Any] | None:
-        """Events for a stream, or one document; None for what no agent is known to ask."""
+        """Return the events of a streamed response, or one JSON document. Return None for an unknown endpoint."""
         way = re.split("[/:]", path.partition("?")[0])[-1]
         if way in ("count_tokens", "countTokens"):
             return {"input_tokens": 1, "totalTokens": 1}
@@ -89,7 +94,7 @@ class Model:
         return script[len(results)] if len(results) < len(script) else None
 
 
-# ---- what came of tools ----
+# ---- reading the tool results in a request ----
 
 
 def _said(part: Any) -> str:
@@ -123,7 +128,7 @@ def _contents(body: dict[str, Any]) -> Iterator[str]:
                 yield _said(part["functionResponse"])
 
 
-# ---- how a call, or "Done.", is said ----
+# ---- encoding a call, or "Done.", for each API ----
 
 
 def _anthropic(call: Call | None, number: int, model: str) -> Iterator[Event]:
@@ -197,7 +202,7 @@ _WAYS: dict[str, _Way] = {
 
 
 def _whole(way: str, events: list[Event]) -> dict[str, Any]:
-    """The same for agents that want no stream, which ask so for titles and the like only."""
+    """Turn the events into a non-streaming response. Agents ask for those only for titles and the like."""
     if way == "messages":
         message: dict[str, Any] = events[0][1]["message"]
         return {**message, "content": [{"type": "text", "text": "Done."}], "stop_reason": "end_turn"}
@@ -213,7 +218,7 @@ class _Handler(BaseHTTPRequestHandler):
     model: Model
 
     def log_message(self, format: str, *args: Any) -> None:  # noqa: A002
-        """Agents ask a lot."""
+        """Log nothing, since agents send many requests."""
 
     def do_GET(self) -> None:
         self._send(json.dumps({"object": "list", "data": []}).encode())

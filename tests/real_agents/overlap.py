@@ -60,7 +60,7 @@ class _Turn(NamedTuple):
 
 
 def check(executables: Mapping[str, Path], box: Box) -> dict[str, bool]:
-    """For each of `AGENTS`, whether `diff` gives it exactly its changes in every round."""
+    """Run the trial. For each of `AGENTS`, return whether `diff` shows exactly its changes in every round."""
     box.cwd = box.init()
     chance = random.Random(1)
     rounds = [_round(number, verbs, chance) for number, verbs in enumerate(_ROUNDS)]
@@ -106,7 +106,7 @@ def _change(path: str, agent: str, verb: str) -> _Change:
 
 
 def _calls(agent: str, turn: _Turn, root: Path) -> tuple[list[Call], list[Call]]:
-    """The calls that only read, and those that write."""
+    """Return the tool calls for one turn, as the calls that only read and the calls that write."""
     program = PROGRAMS[agent]
     fails = turn.tool.startswith("failing")
     if turn.tool.endswith("script"):
@@ -128,7 +128,10 @@ def _script(changes: Sequence[_Change], *, fails: bool) -> str:
 
 
 def _patch(changes: Sequence[_Change], *, fails: bool) -> str:
-    """A failing patch passes Codex's check, and then cannot make a file: its directory is a file."""
+    """Build a patch for Codex.
+
+    A failing patch passes Codex's check, and then cannot create a file because its parent directory is a file.
+    """
     lines = ["*** Begin Patch"]
     for path, old, new in changes:
         heading, *removed = old.splitlines()
@@ -159,7 +162,7 @@ def _play(
 
     def run_session(agent: str) -> None:
         program = PROGRAMS[agent]
-        # Each has its own model: an agent is told the other's prompt, and with it the name of the other's script.
+        # Each agent gets its own model. An agent is shown the other's prompt, which names the other's script.
         with Model({agent: scripts[agent]}, before_call) as model:
             command = [executables[agent], *program.arguments, f"Work [[{agent}]]"]
             box.run(*command, env=program.configure(box, model.url), timeout_s=_ROUND_TIMEOUT_S * len(rounds))
@@ -170,7 +173,7 @@ def _play(
 
 
 def _has_its_own(box: Box, agent: str, turns: Sequence[_Turn]) -> bool:
-    """False also if the agent has not done each kind of change at least once."""
+    """Return true if `diff` shows exactly the agent's changes, and it made each kind of change at least once."""
     is_right = True
     written = []
     for turn in turns:

@@ -1,4 +1,4 @@
-"""How each coding agent is installed, led to our model, and what its tools are called."""
+"""For each coding agent: how to install it, how to point it at our fake model, and its tools' names."""
 
 from __future__ import annotations
 
@@ -15,9 +15,12 @@ Edit = Callable[[str, str, str], list[Call]]
 
 
 class Chat(NamedTuple):
-    """How an agent runs in a terminal. ``ready``: it shows this once it takes prompts.
+    """How to run an agent interactively in a terminal.
 
-    ``queues``: tmux's name of the key that queues a prompt; '' where a queued word cannot be told from a typed one.
+    Attributes:
+        ready: Text that the agent shows once it accepts prompts.
+        queues: tmux's name of the key that queues a prompt. It is '' if a queued prompt cannot be told from a typed
+            one.
     """
 
     arguments: Sequence[str]
@@ -26,12 +29,19 @@ class Chat(NamedTuple):
 
 
 class Program(NamedTuple):
-    """``hooks``: as `agents install` knows it; ``package``, ``path``: of npm's, and the program in it.
+    """How to install, configure and drive one coding agent.
 
-    ``edit``: the calls that change a text in a file; ``shell``: the one that runs a command; ``helper``: those that
-    have a subagent work on a prompt. ``arguments``: the prompt comes last. ``env``, ``files``: its settings, the latter
-    below its home. In them @URL@ is our model's address, and @REPO@ the repository.
-    ``chat``: only for those in which `undo` can be typed as a prompt.
+    Attributes:
+        hooks: The agent's name in `agents install`.
+        package: Its npm package.
+        path: Its executable, relative to node_modules.
+        edit: Builds the tool calls that replace a text in a file.
+        shell: Builds the tool call that runs a command.
+        arguments: Its command-line arguments. The prompt is appended to them.
+        env: Its environment variables. @URL@ stands for the fake model's address, and @REPO@ for the repository.
+        files: Its settings files, relative to the home directory, with the same placeholders.
+        helper: Builds the tool calls that make a subagent work on a prompt.
+        chat: Set only for agents in which `undo` can be typed as a prompt.
     """
 
     hooks: str
@@ -53,7 +63,8 @@ class Program(NamedTuple):
 
         for name, text in self.files.items():
             box.write(name, filled(text), cwd=box.home)
-        box.write(".profile", f'PATH="{OURS}:$PATH"\n', cwd=box.home)  # login shells begin anew
+        # A login shell resets PATH.
+        box.write(".profile", f'PATH="{OURS}:$PATH"\n', cwd=box.home)
         return {name: filled(value) for name, value in self.env.items()}
 
 
@@ -62,7 +73,10 @@ def _patch(path: str, old: str, new: str) -> str:
 
 
 def _reading(reader: str, tool: str, names: str) -> Edit:
-    """Agents that change only what they have read. ``names``: of the path, the old and the new text."""
+    """Build the ``edit`` function for an agent that must read a file before it changes it.
+
+    ``names`` lists the tool's parameters for the path, the old text and the new text.
+    """
     path_name, old_name, new_name = names.split()
 
     def edit(path: str, old: str, new: str) -> list[Call]:
@@ -126,7 +140,7 @@ def _opencode(model: str) -> dict[str, str]:
     provider = {"npm": "@ai-sdk/openai-compatible", "options": options, "models": {model: {"tool_call": True}}}
     settings = {"autoupdate": False, "share": "disabled", "provider": {"local": provider}}
     settings |= {"model": f"local/{model}", "small_model": f"local/{model}"}
-    # It fetches a package of its own where there are plugins, and waits long where there is no network.
+    # If there are plugins, OpenCode fetches a package of its own, and without a network it waits a long time.
     return {".config/opencode/opencode.json": json.dumps(settings), ".npmrc": "registry=@URL@/\nfetch-retries=0\n"}
 
 

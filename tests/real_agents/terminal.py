@@ -1,4 +1,4 @@
-"""An agent's own screen, in a tmux server that only this test uses."""
+"""Runs an agent's interactive interface in a private tmux server, so that a test can type and read there."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import Self
 from tests.support.box import Box
 
 _PATIENCE_S = 120.0
-# Agents take keys that come faster for pasted text, in which Enter is a line break.
+# Agents treat faster keystrokes as pasted text, in which Enter is a line break.
 _KEY_PAUSE_S = 0.8
 
 

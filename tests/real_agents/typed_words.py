@@ -12,7 +12,7 @@ from tests.support.box import Box
 
 
 def check(program: Program, executable: Path, box: Box) -> dict[str, bool]:
-    """What holds, by its name in the table."""
+    """Run the interactive checks, and return each result by its row in the table."""
     box.cwd = box.init()
     box.done("synapse-git", "install")
     box.done("synapse-git", "agents", "install", program.hooks)
@@ -65,7 +65,7 @@ class _Conversation:
         }
 
     def survives_queued_undo(self) -> bool:
-        """Queue the word, and let the turn end. Does its edit stay?"""
+        """Queue `undo` during a turn, and let the turn end. Return true if the turn's edit is kept."""
         model, terminal = self._model, self._terminal
         terminal.type("undo", self._program.chat.queues)
         terminal.type("", "End")  # by now the word is in the queue
@@ -79,7 +79,7 @@ class _Conversation:
         return terminal.reaches(is_handled) and terminal.reaches(self._is_idle) and self._number() == 2
 
     def _begin_turn(self, prompt: str) -> None:
-        """Returns once the model has the result of the edit."""
+        """Submit a prompt, and wait until the model has received the result of the turn's edit."""
         number = self._number()
         self._script += self._program.edit(str(self._file), f"a = {number}", f"a = {number + 1}")
         self._terminal.type(prompt, "End")

@@ -1,4 +1,4 @@
-"""Which branches are long-lived, which is main, and which of them a branch leads to."""
+"""Finding the long-lived branches, the main branch, and the base that a branch is to be merged into."""
 
 import pytest
 
@@ -73,16 +73,16 @@ def base_of(known, name="x"):
         ("git switch -qc x --no-track origin/production; save x", ["production"], BaseReason.CREATED),
         ("git switch -qc x origin/production^0; git rebase -q main", ["main"], BaseReason.FORKED),
         ("git switch -qc x; save x; git push -qu . x:refs/heads/staging", ["main"], BaseReason.CREATED),
-        # A stack leads to where its lowest branch does.
+        # A stacked branch has the base of the stack's lowest branch.
         ("git switch -qc lower origin/develop; save l; git switch -qc x; save x", ["develop"], BaseReason.FORKED),
     ],
 )
-def test_the_base_of_a_branch(clone, script, names, why):
+def test_a_branchs_base_is_inferred_with_its_reason(clone, script, names, why):
     found = base_of(known_after(clone, script))
     assert found == (names, why or found[1])
 
 
-def test_further_long_lived_branches_come_from_both_settings(clone):
+def test_extra_long_lived_branches_come_from_git_config_and_toml(clone):
     script = "for n in next lts-a; do git switch -qc $n main; save $n; git branch on-$n; done; git switch -q main"
     assert base_of(known_after(clone, script), "on-next")[0] == ["main"]
     clone.write(".synapse.toml", '[land]\nbases = ["lts-*"]\n')
@@ -90,7 +90,7 @@ def test_further_long_lived_branches_come_from_both_settings(clone):
     assert (base_of(known, "on-next")[0], base_of(known, "on-lts-a")[0]) == (["next"], ["lts-a"])
 
 
-def test_only_a_whole_name_is_that_of_a_release(clone):
+def test_release_patterns_must_match_the_whole_branch_name(clone):
     lines = mainlines.read(str(clone.cwd / ".git"))
     releases = ["release/2.1", "1.x", "stable", "2-3-stable", "v3.9.x", "stable/4.2.x", "REL_16_STABLE", "staging"]
     others = ["v2.1-migration", "release-notes", "release/2.1-fix", "stable-sort", "123", "fix/1.x", "maintenance-page"]
@@ -107,7 +107,7 @@ def test_only_a_whole_name_is_that_of_a_release(clone):
         ("git remote add up $(git remote get-url origin); git fetch -q up; git branch -qu up/main", "main", "up/main"),
     ],
 )
-def test_which_branch_is_main(clone, script, local, published):
+def test_the_local_and_published_main_branches_are_found(clone, script, local, published):
     lines = known_after(clone, script).mainlines
     assert (lines.local_main, lines.main.published.short) == (local, published)
 
@@ -119,7 +119,7 @@ def test_a_new_commit_does_not_walk_the_graph_again(clone, monkeypatch):
     assert base_of(known_after(clone, "save y"))[0] == ["develop"]
 
 
-def test_a_fork_that_is_older_than_the_first_listing_is_found(clone, monkeypatch):
+def test_a_fork_point_beyond_the_first_listed_commits_is_found(clone, monkeypatch):
     monkeypatch.setattr(fork_points, "_LISTED_COMMITS", (2, 4, 100))
     monkeypatch.setattr(fork_points, "_MARGIN_COMMITS", 3)
     assert base_of(known_after(clone, "git branch x main~"))[0] == ["main", "develop"]
@@ -138,5 +138,5 @@ def test_a_fork_that_is_older_than_the_first_listing_is_found(clone, monkeypatch
         ("git switch -qc x origin/develop; git reflog expire --expire=all --all", False),
     ],
 )
-def test_a_copy_has_only_followed_a_remote(clone, script, is_copy):
+def test_a_branch_is_a_copy_if_it_only_followed_a_remote(clone, script, is_copy):
     assert known_after(clone, script).origins.is_copy("refs/heads/x") == is_copy

@@ -1,4 +1,4 @@
-"""Which hub a repository is bound to, and what an environment that leads elsewhere is turned into."""
+"""A repository is bound to one hub, and an environment that points to another hub is redirected to it."""
 
 from __future__ import annotations
 
@@ -26,24 +26,24 @@ def bound(tmp_path: Path) -> tuple[str, dict[str, str], dict[str, str]]:
     return str(tmp_path / "git"), usual, stray
 
 
-def test_the_usual_environment_leads_to_that_hub_and_no_other(
+def test_the_bound_hubs_id_is_added_to_its_usual_environment(
     bound: tuple[str, dict[str, str], dict[str, str]],
 ) -> None:
-    """Its state directory may have been lost, and be another hub's by now; where nobody granted, any hub will do."""
+    """The state directory may have been lost and reused by another hub. An unbound repository accepts any hub."""
     common_dir, usual, stray = bound
     assert checkout_ids.env_for_hub(usual, common_dir) == {**usual, "SYNAPSE_HUB_ID": "1f"}
     assert checkout_ids.env_for_hub(stray, common_dir + "/none") is stray
 
 
-def test_another_environment_leads_to_the_bound_hub(bound: tuple[str, dict[str, str], dict[str, str]]) -> None:
-    """Whatever its home is."""
+def test_another_environment_is_redirected_to_the_bound_hub(bound: tuple[str, dict[str, str], dict[str, str]]) -> None:
+    """This holds whatever its own state directory is."""
     common_dir, usual, stray = bound
     led = checkout_ids.env_for_hub(stray, common_dir)
     assert hub_process.state_dir(led) == hub_process.state_dir(usual) and led["SYNAPSE_HUB_ID"] == "1f"
 
 
-def test_a_hub_that_cannot_be_asked_is_not_replaced(bound: tuple[str, dict[str, str], dict[str, str]]) -> None:
-    """Its state directory is gone, or another user's."""
+def test_an_unreachable_bound_hub_is_not_replaced(bound: tuple[str, dict[str, str], dict[str, str]]) -> None:
+    """Its state directory may be gone, or belong to another user."""
     common_dir, usual, stray = bound
     checkout_ids.keep(common_dir, checkout_ids.HUB, b"/nowhere/synapse-git\x001f\0")
     with pytest.raises(AnotherHub, match="/nowhere/synapse-git, which cannot be reached"):
@@ -52,8 +52,10 @@ def test_a_hub_that_cannot_be_asked_is_not_replaced(bound: tuple[str, dict[str, 
         checkout_ids.env_for_hub(stray, common_dir)
 
 
-def test_no_hub_begins_anew_in_the_place_of_a_bound_one(bound: tuple[str, dict[str, str], dict[str, str]]) -> None:
-    """Its journal is gone, and may come back."""
+def test_no_new_hub_starts_when_the_bound_hubs_journal_is_missing(
+    bound: tuple[str, dict[str, str], dict[str, str]],
+) -> None:
+    """The journal may come back."""
     common_dir, usual, _ = bound
     now = time.monotonic()
     with pytest.raises(AnotherHub, match="is gone from"):
@@ -61,8 +63,8 @@ def test_no_hub_begins_anew_in_the_place_of_a_bound_one(bound: tuple[str, dict[s
     assert os.listdir(hub_process.state_dir(usual)) == ["address"]
 
 
-def test_a_hub_that_was_named_is_found_without_its_name(bound: tuple[str, dict[str, str], dict[str, str]]) -> None:
-    """What SYNAPSE_HUB led to when it granted is asked from then on."""
+def test_a_hub_chosen_by_synapse_hub_is_remembered(bound: tuple[str, dict[str, str], dict[str, str]]) -> None:
+    """Once that hub has granted a claim, it is used even without the variable."""
     common_dir, usual, stray = bound
     checkout_ids.drop(common_dir, checkout_ids.HUB)
     socket = common_dir + "/hub.sock"
@@ -73,8 +75,8 @@ def test_a_hub_that_was_named_is_found_without_its_name(bound: tuple[str, dict[s
     assert checkout_ids.env_for_hub(named, common_dir) == {**named, "SYNAPSE_HUB_ID": "2e"}
 
 
-def test_the_same_hub_is_written_down_once(bound: tuple[str, dict[str, str], dict[str, str]]) -> None:
-    """Reached another way it is still the same; one with another id is another."""
+def test_the_binding_changes_only_when_the_hub_id_changes(bound: tuple[str, dict[str, str], dict[str, str]]) -> None:
+    """A hub that is reached through another environment is still the same hub if it has the same id."""
     common_dir, usual, stray = bound
     for hub_id, state in (("1f", usual), ("2e", stray)):
         checkout_ids.confirm(stray, common_dir, hub_id)
@@ -83,8 +85,10 @@ def test_the_same_hub_is_written_down_once(bound: tuple[str, dict[str, str], dic
 
 
 @pytest.mark.parametrize("left", [b"", b"nonsense", b"\0\0", b"/state\0\0/socket", b"\x001f\0"])
-def test_what_names_no_hub_is_no_binding(bound: tuple[str, dict[str, str], dict[str, str]], left: bytes) -> None:
-    """Without an id or a place the second copy is read, and without that nobody guesses."""
+def test_a_damaged_binding_falls_back_to_its_second_copy(
+    bound: tuple[str, dict[str, str], dict[str, str]], left: bytes
+) -> None:
+    """A record without an id or a location is damaged. If both copies are, the result is an error, not a guess."""
     common_dir, usual, stray = bound
     first, second = (Path(copy) for copy in checkout_ids.copies(common_dir, checkout_ids.HUB))
     first.write_bytes(left)

@@ -1,4 +1,4 @@
-"""Which checkout is it, and what are its paths called: on real repositories."""
+"""Identifying a checkout, and converting paths to the form that claims use, in real repositories."""
 
 from __future__ import annotations
 
@@ -26,15 +26,15 @@ def find(box: Box, where: Path) -> Checkout:
 
 
 def test_an_id_is_made_once_and_never_by_a_query(box: Box, top: Path) -> None:
-    """A query finds nothing and leaves nothing."""
+    """A query returns no id and writes no file."""
     assert find(box, top).tree() == "" and find(box, top).namespace() == ""
     assert not (top / ".git/synapse").exists()
     made = find(box, top).tree(create=True)
     assert made.startswith("wt:") and find(box, top / "src").tree() == made == find(box, top).tree(create=True)
 
 
-def test_inv_me_3_linked_worktrees_are_other_trees_of_one_namespace(box: Box, top: Path) -> None:
-    """Wherever they lie, also inside the main checkout."""
+def test_inv_me_3_linked_worktrees_are_separate_trees_in_one_namespace(box: Box, top: Path) -> None:
+    """This also holds for a worktree inside the main checkout."""
     box.done("git", "worktree", "add", "-q", "inner")
     box.done("git", "worktree", "add", "-q", "../outer")
     trees = {find(box, where).tree(create=True) for where in (top, top / "inner", top.parent / "outer")}
@@ -44,7 +44,7 @@ def test_inv_me_3_linked_worktrees_are_other_trees_of_one_namespace(box: Box, to
 
 
 def test_a_moved_worktree_keeps_its_id_and_a_copy_gets_its_own(box: Box, top: Path) -> None:
-    """By device and inode of the git dir, whatever the path."""
+    """The id is tied to the device and inode of the git dir, not to its path."""
     mine = find(box, top).tree(create=True)
     moved = top.rename(top.parent / "moved")
     assert find(box, moved).tree() == mine
@@ -54,8 +54,8 @@ def test_a_moved_worktree_keeps_its_id_and_a_copy_gets_its_own(box: Box, top: Pa
     assert find(box, moved).tree() == mine
 
 
-def test_a_worktree_under_a_name_used_before_inherits_nothing(box: Box, top: Path) -> None:
-    """The id went with the old one's git dir."""
+def test_a_recreated_worktree_does_not_inherit_the_old_id(box: Box, top: Path) -> None:
+    """The id was deleted with the old worktree's git dir."""
     box.done("git", "worktree", "add", "-q", "../wt")
     first = find(box, top.parent / "wt").tree(create=True)
     box.done("git", "worktree", "remove", "--force", "../wt")
@@ -71,8 +71,8 @@ def test_git_worktree_move_keeps_the_id(box: Box, top: Path) -> None:
     assert find(box, top.parent / "elsewhere").tree() == first
 
 
-def test_a_submodule_s_paths_are_the_superproject_s(box: Box, top: Path) -> None:
-    """One file, one name, whichever way it is reached; and the hook agrees with the command line."""
+def test_submodule_paths_are_relative_to_the_superproject(box: Box, top: Path) -> None:
+    """A file has one name however it is reached, and a hook agrees with the command line."""
     seed = box.init("../seed")
     box.done("git", "-c", "protocol.file.allow=always", "submodule", "--quiet", "add", str(seed), "libs/one")
     inner = top / "libs/one"
@@ -102,8 +102,8 @@ def test_a_submodule_s_paths_are_the_superproject_s(box: Box, top: Path) -> None
         ("link/", "src"),
     ],
 )
-def test_what_a_person_types_is_found_in_the_tree(box: Box, top: Path, given: str, expected: str) -> None:
-    """A symlink is its own path, a path through one is the place it leads to."""
+def test_typed_paths_are_normalized_relative_to_the_root(box: Box, top: Path, given: str, expected: str) -> None:
+    """A symlink itself is not followed, but a path through a symlink is resolved."""
     (top / "link").symlink_to("src")
     where = top / "docs" if given.startswith("../docs") else top
     assert find(box, top).locate(given, str(where)) == expected
@@ -111,8 +111,8 @@ def test_what_a_person_types_is_found_in_the_tree(box: Box, top: Path, given: st
         assert find(box, top).locate(str(where / given), "/") == expected
 
 
-def test_a_symlinked_way_to_the_checkout_is_the_same_checkout(box: Box, top: Path) -> None:
-    """Claims through it and beside it meet."""
+def test_a_symlink_to_the_checkout_is_the_same_checkout(box: Box, top: Path) -> None:
+    """Claims that are made with and without the symlink therefore use the same paths."""
     way = top.parent / "way"
     way.symlink_to(top)
     tree = find(box, top).tree(create=True)
@@ -122,28 +122,26 @@ def test_a_symlinked_way_to_the_checkout_is_the_same_checkout(box: Box, top: Pat
 
 
 @pytest.mark.parametrize("given", ["..", "../other", "/etc/passwd", "src/../../x", "out/x"])
-def test_a_path_outside_is_refused(box: Box, top: Path, given: str) -> None:
-    """Also through a symlink that leads out."""
+def test_a_path_outside_the_checkout_is_refused(box: Box, top: Path, given: str) -> None:
+    """This includes a path through a symlink that leads out of the checkout."""
     (top / "out").symlink_to("/tmp")
     with pytest.raises(CheckoutError, match="outside"):
         find(box, top).locate(given, str(top))
 
 
-def test_case_folds_where_the_repository_says_so(box: Box, top: Path) -> None:
-    """``core.ignorecase`` of the repository, seen by command line and hook alike."""
+def test_paths_are_lowercased_if_core_ignorecase_is_set(box: Box, top: Path) -> None:
     assert find(box, top).locate("SRC/A.py", str(top)) == "SRC/A.py"
     box.done("git", "config", "core.ignorecase", "true")
     assert find(box, top).locate("SRC/A.py", str(top)) == "src/a.py"
 
 
-def test_a_newline_in_the_root_s_name_is_no_trouble(box: Box) -> None:
-    """Git's answers are asked for one by one then."""
+def test_a_newline_in_the_roots_name_is_supported(box: Box) -> None:
+    """In that case Git is asked for each value separately."""
     top = box.init("odd\nname")
     assert find(box, top).root == str(top) and find(box, top).locate("src/a.py", str(top)) == "src/a.py"
 
 
-def test_where_there_is_no_checkout_the_error_says_what_to_do(box: Box, tmp_path: Path) -> None:
-    """Outside a repository, and in a bare one."""
+def test_a_missing_or_bare_repository_gives_a_clear_error(box: Box, tmp_path: Path) -> None:
     with pytest.raises(CheckoutError, match="not in a Git repository"):
         find(box, tmp_path)
     box.done("git", "init", "-q", "--bare", str(tmp_path / "bare"))
@@ -151,30 +149,28 @@ def test_where_there_is_no_checkout_the_error_says_what_to_do(box: Box, tmp_path
         find(box, tmp_path / "bare")
 
 
-def test_inherited_git_variables_do_not_mislead(box: Box, top: Path) -> None:
-    """A command line started from a hook of another repository looks at its own directory."""
+def test_inherited_git_variables_are_ignored(box: Box, top: Path) -> None:
+    """A command that is started from another repository's hook uses its own working directory."""
     other = box.init("../other")
     box.env |= {"GIT_DIR": str(other / ".git"), "GIT_WORK_TREE": str(other), "GIT_INDEX_FILE": "/nonsense"}
     assert find(box, top).root == str(top)
 
 
-def test_a_git_dir_that_cannot_be_written_is_said_plainly(box: Box, top: Path) -> None:
-    """No traceback, and the path is named."""
+def test_an_unwritable_git_dir_gives_a_clear_error(box: Box, top: Path) -> None:
     (top / ".git/synapse").write_text("in the way")
     with pytest.raises(CheckoutError, match="cannot write"):
         find(box, top).tree(create=True)
 
 
-def test_a_separate_git_dir_and_a_hook_s_environment_agree(box: Box, tmp_path: Path) -> None:
-    """What Git hands to hooks leads to the same id."""
+def test_a_hook_finds_the_same_id_with_a_separate_git_dir(box: Box, tmp_path: Path) -> None:
     box.done("git", "init", "-q", "--separate-git-dir", str(tmp_path / "gitdir"), str(tmp_path / "work tree"))
     tree = find(box, tmp_path / "work tree").tree(create=True)
     assert checkout.around_hook(str(tmp_path / "work tree"), box.env).tree() == tree
     assert os.path.exists(tmp_path / "gitdir/synapse/worktree")
 
 
-def test_another_checkout_of_a_submodules_repository(box: Box, top: Path) -> None:
-    """Seen from either, each belongs to its own tree and goes by its own settings."""
+def test_a_submodule_and_its_linked_worktree_find_each_other(box: Box, top: Path) -> None:
+    """Seen from the other one, each checkout keeps its own tree and its own settings."""
     box.done("git", "-c", "protocol.file.allow=always", "submodule", "--quiet", "add", box.init("../seed"), "lib")
     inner, linked = top / "lib", top.parent / "linked"
     box.done("git", "worktree", "add", "-q", linked, "-b", "side", cwd=inner)

@@ -1,4 +1,7 @@
-"""The id of a checkout, which all its claims hang on: kept twice, and never made anew because it cannot be read."""
+"""The id of a checkout, on which all its claims depend.
+
+The id is stored twice. It is never regenerated merely because it cannot be read.
+"""
 
 from __future__ import annotations
 
@@ -28,8 +31,8 @@ def _copies(git_dir: Path) -> tuple[Path, Path]:
 
 
 @pytest.mark.parametrize("left", [b"", b"an", b"\xff\n", b"\n", b"\0\n", b"a" * 500 + b"\n"])
-def test_a_default_name_that_cannot_be_read_is_nobody_else(git_dir: Path, left: bytes) -> None:
-    """The other copy is read; with neither, nobody acts under another name, and the way out is said."""
+def test_a_damaged_default_agent_name_is_never_replaced_by_another(git_dir: Path, left: bytes) -> None:
+    """The second copy is read instead. If both are damaged, the error says how to set the name again."""
     agent_names.set_default_agent(str(git_dir), "ana")
     copies = [git_dir / "synapse/agent", git_dir / "synapse.agent"]
     for lost in copies:
@@ -47,7 +50,7 @@ def test_a_default_name_that_cannot_be_read_is_nobody_else(git_dir: Path, left: 
 @pytest.mark.parametrize("left", [None, *DAMAGED])
 @pytest.mark.parametrize("lost", [0, 1])
 def test_an_id_survives_the_loss_of_either_copy(git_dir: Path, lost: int, left: bytes | None) -> None:
-    """The other one is read, and both are whole again once something is claimed."""
+    """The other copy is read, and `ensure` repairs the damaged one."""
     mine = checkout_ids.lookup(str(git_dir), "worktree")
     if left is None:
         _copies(git_dir)[lost].unlink()
@@ -59,8 +62,8 @@ def test_an_id_survives_the_loss_of_either_copy(git_dir: Path, lost: int, left: 
     assert first.read_bytes() == second.read_bytes()
 
 
-def test_a_copy_that_has_the_second_one_only_gets_an_id_of_its_own(git_dir: Path) -> None:
-    """It says whose it is, as the first one does."""
+def test_a_copied_git_dir_does_not_adopt_the_backup_id(git_dir: Path) -> None:
+    """The second id file records which git dir it belongs to, as the first one does."""
     copy = git_dir.with_name("copy")
     shutil.copytree(git_dir, copy)
     _copies(copy)[0].unlink()
@@ -72,8 +75,8 @@ def test_a_copy_that_has_the_second_one_only_gets_an_id_of_its_own(git_dir: Path
 
 
 @pytest.mark.parametrize("left", DAMAGED)
-def test_an_id_that_nobody_can_read_is_no_fresh_start(git_dir: Path, left: bytes) -> None:
-    """Neither a query nor a claim takes the checkout for one where nothing is held."""
+def test_an_unreadable_id_raises_instead_of_being_regenerated(git_dir: Path, left: bytes) -> None:
+    """Otherwise a query or a claim would treat the checkout as one in which nothing is held."""
     for copy in _copies(git_dir):
         copy.write_bytes(left)
     for act in (checkout_ids.lookup, checkout_ids.ensure):

@@ -67,7 +67,7 @@ def answers(root):
 
 
 @pytest.mark.parametrize("key", SETTINGS)
-def test_the_users_settings_change_no_answer(root, key):
+def test_the_users_git_settings_do_not_affect_the_results(root, key):
     with git.unconfined():
         expected = answers(root)
         assert all(expected.values())
@@ -84,7 +84,7 @@ def test_a_commit_is_described_alike_by_every_query(root):
     assert reflogs.described(root, "refs/heads/topic", limit=1) == [(topic, "commit: /topic: naïve")]
 
 
-def test_a_walk_selects_commits(root):
+def test_walk_options_select_and_order_the_commits(root):
     first, topic, renamed, merge = (git.commit_id(root, name) for name in ("v1", "topic", "main^", "main"))
     assert commit_lists.ids(root, "main", first_parent=True, oldest_first=True) == [first, renamed, merge]
     assert commit_lists.ids(root, "main", merges="only") == [merge]
@@ -95,7 +95,7 @@ def test_a_walk_selects_commits(root):
     assert commit_logs.paths(root, "main", only="D") == ["a"]
 
 
-def test_refs_are_listed_by_the_commits_that_they_have(root):
+def test_refs_are_listed_by_the_commits_they_contain(root):
     assert list(ref_lists.tips(root, "refs/heads", containing=["topic"])) == ["refs/heads/main", "refs/heads/topic"]
     assert list(ref_lists.tips(root, "refs/heads", lacking="main")) == ["refs/heads/topic"]
     assert ref_lists.tags(root) == {"v1": git.commit_id(root, "v1")}
@@ -121,6 +121,6 @@ def test_a_missing_commit_raises_unless_the_caller_chooses_otherwise(root):
     assert commit_lists.count(root, "main", MISSING, missing="empty") == 0
 
 
-def test_an_untrusted_revision_is_no_option(root):
+def test_an_untrusted_revision_is_not_parsed_as_an_option(root):
     assert commit_lists.ids(root, "--all")
     assert commit_lists.ids(root, "--all", untrusted=True, missing="empty") == []

@@ -25,7 +25,7 @@ synapse-git agents install claude
 
 
 @pytest.mark.parametrize("layout", LAYOUTS)
-def test_branches_start_land_and_are_tidied(box, layout):
+def test_a_branchs_whole_workflow_works_with_explicit_bare_repositories(box, layout):
     seed = box.init("seed")
     box.cwd = seed.parent
     box.done("git", "config", "--global", "safe.bareRepository", "explicit")
@@ -41,7 +41,7 @@ def test_branches_start_land_and_are_tidied(box, layout):
     assert "Go into a worktree" in box.synapse("-C", common_dir, "check", "a").err
 
 
-def test_a_bare_repository_among_a_projects_files_is_named_only_once_a_checkout_uses_it(box):
+def test_git_dir_is_set_for_a_nested_bare_repository_only_with_a_worktree(box):
     box.cwd = box.init()
     box.done("git", "clone", "-q", "--bare", ".", "inner.git")
     inner = str(box.cwd / "inner.git")

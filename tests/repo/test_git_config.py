@@ -1,4 +1,4 @@
-"""The cached reader says what Git says, after each change."""
+"""The cached reader of Git's configuration agrees with `git config` after each change."""
 
 import pytest
 
@@ -36,7 +36,7 @@ def test_each_change_is_seen_and_then_cached(box, git_dir):
         assert git_config.cached(git_dir) is git_config.cached(git_dir)
 
 
-def test_each_repository_has_its_own_places_for_all_worktrees(box, git_dir):
+def test_config_locations_are_remembered_per_repository_for_all_its_worktrees(box, git_dir):
     other = box.init("../other")
     box.done("git", "worktree", "add", "-q", "../linked")
     box.write("../moved", "[synapse]\nnotify\n")
@@ -46,6 +46,6 @@ def test_each_repository_has_its_own_places_for_all_worktrees(box, git_dir):
 
 
 @pytest.mark.parametrize("text", ["{", '{"current": []}', '{"current": {"/a": 1, "/b": {"GIT_CONFIG_GLOBAL": 1}}}'])
-def test_a_damaged_record_counts_as_none(box, git_dir, text):
+def test_a_damaged_record_of_config_locations_is_ignored(box, git_dir, text):
     box.write(config_places.record_file(box.env), text)
     assert config_places.recall(box.env, git_dir) == config_places.of(box.env)

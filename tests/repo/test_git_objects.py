@@ -5,7 +5,7 @@ from contextlib import closing
 from synapse_git.repo.git_objects import GitObjects
 
 
-def test_a_blob_that_a_partial_clone_lacks_is_missing_and_the_others_are_read(box):
+def test_a_blob_missing_from_a_partial_clone_does_not_affect_others(box):
     origin = box.init("origin")
     box.done("sh", "-ec", "git config uploadpack.allowFilter true; echo new >src/a.py; git commit -qam new", cwd=origin)
     box.done("git", "clone", "-q", "--filter=blob:none", f"file://{origin}", "clone")

@@ -1,4 +1,4 @@
-"""What a repository wants of its guard: read, checked, and only ever tightened by the file that it tracks."""
+"""Reading and validating a repository's guard settings. The tracked file can only make them stricter."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ from synapse_git.repo.settings import POLICIES
 
 
 def _of(root: Path, tracked: str | bytes = "", **settings: str) -> guard_settings.Policy:
-    """The policy under ``guard_hubdown="warn"`` and the like, with ``tracked`` in the file."""
+    """Return the policy for the tracked file's content ``tracked`` and the Git settings ``settings``.
+
+    For example, ``guard_hubdown="warn"`` sets `synapse.guard.hubdown`.
+    """
     if tracked:
         (root / guard_settings.FILE).write_bytes(tracked if isinstance(tracked, bytes) else tracked.encode())
     here = Checkout(str(root), str(root / ".git"), str(root / ".git"), {})
@@ -24,16 +27,16 @@ def _of(root: Path, tracked: str | bytes = "", **settings: str) -> guard_setting
     return guard_settings.of(here)
 
 
-def test_without_any_word_the_defaults_hold(tmp_path: Path) -> None:
-    """Unknown is refused, unclaimed is allowed, and claims taken by name are given back by name."""
+def test_the_defaults_apply_without_any_setting(tmp_path: Path) -> None:
+    """An unreachable hub means refusal, unclaimed paths are allowed, and explicit claims are released manually."""
     found = _of(tmp_path)
     assert (found.unclaimed, found.hub_down, found.owner_down, found.pre_push) == ("allow", "refuse", "warn", "warn")
     assert (found.own_agents, found.auto_claim) == ("allow", True)
     assert (found.release_on("login"), found.release_on(constants.AUTOMATIC + "1")) == ("manual", "commit")
 
 
-def test_gits_configuration_decides(tmp_path: Path) -> None:
-    """Every key, in Git's own spellings of yes and no."""
+def test_git_config_sets_the_policy(tmp_path: Path) -> None:
+    """Values may use Git's own spellings of booleans, and any letter case."""
     found = _of(
         tmp_path,
         guard_unclaimed="Warn",
@@ -49,8 +52,7 @@ def test_gits_configuration_decides(tmp_path: Path) -> None:
     assert found.release_on("login") == found.release_on(constants.AUTOMATIC + "1") == "merge"
 
 
-def test_the_tracked_file_may_come_from_windows(tmp_path: Path) -> None:
-    """With a mark at its beginning, and a carriage return at the end of each line."""
+def test_the_tracked_file_may_have_a_bom_and_crlf(tmp_path: Path) -> None:
     assert _of(tmp_path, '\ufeff[guard]\r\nunclaimed = "refuse"\r\n').unclaimed == "refuse"
 
 
@@ -62,12 +64,12 @@ def test_the_tracked_file_may_come_from_windows(tmp_path: Path) -> None:
         '[guard]\npre_push = "refuse"'.encode("utf-16"),
     ],
 )
-def test_names_count_in_any_letter_case(tmp_path, tracked):
+def test_setting_names_are_case_insensitive(tmp_path, tracked):
     found = _of(tmp_path, tracked, Guard_unclaimed="warn")
     assert (found.pre_push, found.unclaimed) == ("refuse", "warn")
 
 
-def test_what_is_right_holds_beside_what_is_wrong(tmp_path):
+def test_valid_settings_apply_alongside_invalid_ones(tmp_path):
     (tmp_path / guard_settings.FILE).write_text('[guard]\npre_push = "refuse"\nunclaimed = "maybe"\n')
     settings = {"synapse.guard.hub-down": "warn", "synapse.gaurd.unclaimed": "warn", "synapse.guard.autoclaim": "no"}
     found = guard_settings.read(Checkout(str(tmp_path), "", "", settings))
@@ -77,8 +79,8 @@ def test_what_is_right_holds_beside_what_is_wrong(tmp_path):
     assert "Did you mean synapse.guard.unclaimed?" in found.unknown[0]
 
 
-def test_the_tracked_file_tightens(tmp_path: Path) -> None:
-    """What it says counts where it is stricter than what holds without it."""
+def test_the_tracked_file_can_tighten_the_policy(tmp_path: Path) -> None:
+    """A value in the file applies if it is stricter than the value without the file."""
     found = _of(
         tmp_path,
         '[guard]\nunclaimed = "refuse"\nhub_down = "refuse"\nauto_claim = true\npre_push = "refuse"\n'
@@ -91,8 +93,8 @@ def test_the_tracked_file_tightens(tmp_path: Path) -> None:
     assert (found.release_on("login"), found.release_on(constants.AUTOMATIC + "1")) == ("manual", "merge")
 
 
-def test_the_tracked_file_never_loosens(tmp_path: Path) -> None:
-    """What would weaken the guard does not count, and is told to whoever asks."""
+def test_the_tracked_file_cannot_loosen_the_policy(tmp_path: Path) -> None:
+    """Values that would weaken the guard are ignored, and are listed in ``looser``."""
     found = _of(
         tmp_path,
         '[guard]\nunclaimed = "allow"\nhub_down = "warn"\nowner_down = "warn"\nauto_claim = false\n'
@@ -118,8 +120,8 @@ def test_the_tracked_file_never_loosens(tmp_path: Path) -> None:
         ({"guard_hubdwn": "warn"}, "synapse.guard.hubdwn"),
     ],
 )
-def test_what_is_no_policy_in_git_is_named(tmp_path: Path, settings: dict[str, str], said: str) -> None:
-    """The key and its value are named, and what to type."""
+def test_an_invalid_git_setting_is_reported(tmp_path: Path, settings: dict[str, str], said: str) -> None:
+    """The error names the key and its value, and gives a `git config` command."""
     with pytest.raises(CheckoutError) as caught:
         _of(tmp_path, **settings)
     assert said in str(caught.value)
@@ -147,8 +149,7 @@ def test_what_is_no_policy_in_git_is_named(tmp_path: Path, settings: dict[str, s
         ("#" * (guard_settings.MAX_FILE_BYTES + 1), "is over"),
     ],
 )
-def test_what_is_no_policy_in_the_file_is_named(tmp_path: Path, text: str | bytes, said: str) -> None:
-    """The file is named, so that it can be mended."""
+def test_an_invalid_tracked_file_is_reported_with_its_path(tmp_path: Path, text: str | bytes, said: str) -> None:
     with pytest.raises(CheckoutError) as caught:
         _of(tmp_path, text)
     assert said in str(caught.value)

@@ -1,4 +1,4 @@
-"""Which staged files still have the markers of their conflict."""
+"""Finding staged files that still contain the markers of their merge conflict."""
 
 import os
 import shutil
@@ -62,17 +62,17 @@ def test_an_example_in_the_file_does_not_hide_a_real_conflict(tmp_path):
 
 
 @pytest.mark.parametrize("top", [r"top\n", EXAMPLE, r"Changes\n=======\n"])
-def test_lines_that_a_side_had_are_no_markers(tmp_path, top):
+def test_marker_like_lines_from_either_side_are_ignored(tmp_path, top):
     assert found(tmp_path, f"git merge side; {RESOLVE}", top) == []
 
 
 @pytest.mark.parametrize("heading", [r"License\n=======\n", r"=======\nLicense\n=======\n"])
 @pytest.mark.parametrize("resolve", [RESOLVE, "git checkout --ours .; git commit -qam ours"])
-def test_a_new_heading_is_no_marker(tmp_path, resolve, heading):
+def test_a_new_underlined_heading_is_not_a_marker(tmp_path, resolve, heading):
     assert found(tmp_path, f"git merge side; {resolve}; printf '\\n{heading}' >>'a b'; git add .") == []
 
 
-def test_a_left_separator_is_named_rather_than_a_heading(tmp_path):
+def test_a_leftover_separator_is_reported_rather_than_a_heading(tmp_path):
     script = "git merge side; grep -v '^[<>]' 'a b' >c; mv c 'a b'; git add ."
     assert found(tmp_path, script, r"Changes\n=======\n") == [("a b", 4)]
 
@@ -86,5 +86,5 @@ def test_a_left_separator_is_named_rather_than_a_heading(tmp_path):
     ],
     ids=["another file", "after the merge", "committed already"],
 )
-def test_only_the_present_conflict_counts(tmp_path, script):
+def test_only_the_current_conflict_is_checked(tmp_path, script):
     assert found(tmp_path, script) == []

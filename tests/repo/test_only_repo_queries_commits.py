@@ -25,7 +25,10 @@ def compared(node):
 
 
 def queries_in(source):
-    """Find the names of queries, except where they only recognise a typed command: as keys, in sets, or compared."""
+    """Return the names of Git queries that occur as strings in ``source``.
+
+    Dictionary keys, set items and operands of comparisons are skipped, since they only recognise a command.
+    """
     nodes = list(ast.walk(ast.parse(source)))
     recognising = set()
     for node in nodes:

@@ -30,7 +30,7 @@ RESOLVE = "echo both >a; git commit -qam both"
         ("git bisect start HEAD HEAD~3", "bisecting", "bisect", False),
     ],
 )
-def test_an_operation_is_named_as_git_names_it_and_its_abort_ends_it(tmp_path, line, status, command, is_applying):
+def test_an_unfinished_operation_is_detected_and_can_be_aborted(tmp_path, line, status, command, is_applying):
     def shell(script):
         env = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "GIT_CONFIG_NOSYSTEM": "1"}
         return subprocess.run(["sh", "-c", script], cwd=tmp_path, env=env, capture_output=True, text=True, check=True)

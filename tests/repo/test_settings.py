@@ -1,4 +1,4 @@
-"""The table of settings, against Git, the reference and `doctor`."""
+"""The table of settings agrees with Git's parsing, with the reference page, and with `doctor`."""
 
 import re
 from pathlib import Path
@@ -15,7 +15,7 @@ def test_booleans_are_read_as_git_reads_them(box):
         assert settings.NOTIFY.parse(given) == (said.out.strip() or None), given
 
 
-def test_the_reference_has_the_keys_types_and_defaults_of_the_table():
+def test_the_reference_page_lists_every_key_type_and_default():
     rows = dict(re.findall(r"^\| `(synapse\.\S+)` \| (.*?) \|", REFERENCE.read_text(), re.MULTILINE))
     assert set(rows) == {setting.key for setting in settings.ALL.values()}
     for setting in settings.ALL.values():
@@ -27,7 +27,7 @@ def test_the_reference_has_the_keys_types_and_defaults_of_the_table():
             assert values.startswith(setting.kind.value)
 
 
-def test_the_reference_has_the_tracked_files_values_in_their_order():
+def test_the_reference_page_lists_the_tracked_files_values_in_order():
     rows = dict(re.findall(r"^\| (\w+\.\w+) \| (.*?) \|", REFERENCE.read_text(), re.MULTILINE))
     del rows["guard.share"]
     documented = {name: tuple(re.findall(r"\w+", values)) for name, values in rows.items()}

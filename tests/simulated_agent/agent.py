@@ -1,4 +1,4 @@
-"""A session of a coding agent, as far as its hooks and its tools can tell."""
+"""Simulates a coding agent's session: it fires the agent's hooks, and performs its tool calls between them."""
 
 from __future__ import annotations
 
@@ -26,16 +26,23 @@ _FINISHING = re.compile(r"synapse-git: You are in a worktree. If your task inclu
 
 
 class SimulatedAgent:
-    """Each method returns an `Outcome`. Further keyword arguments go into the hooks' payloads.
+    """A simulated session. Methods for events and tool calls return an `Outcome`.
 
-    Sessions, `begin_edit`, `end_edit` and `begin_command` use recorded payloads, and work for every program. All else
-    has the shape that Claude Code and Codex share.
+    Extra keyword arguments of those methods go into the hooks' payloads. A session's start and end, `begin_edit`,
+    `end_edit` and `begin_command` use recorded payloads, and work for every program. All other payloads have the shape
+    that Claude Code and Codex share.
 
-    ``session``: the id that its program gave it. ``route``: how its hooks are reached; OpenCode has only its plugin.
-    ``env``: variables of its hooks and commands. ``batches``: a whole call ends with PostToolBatch.
-    ``in_every_payload``: such as the id of the subagent that makes the calls.
-    ``introductions``: each note about our commands that it has read. Every session gets one, so no outcome has them.
-    ``finishing_advice``: the same for the command that a session in a worktree is greeted with.
+    Args:
+        session: The session id that the agent's program assigned.
+        route: How the hooks are reached. OpenCode always uses its plugin.
+        env: Environment variables for its hooks and commands.
+        batches: End each whole call with a PostToolBatch event.
+
+    Attributes:
+        in_every_payload: Fields that are added to each payload, such as the id of the calling subagent.
+        introductions: The notes about our commands that it has received. Every session gets one, so they are removed
+            from the outcomes.
+        finishing_advice: Likewise, the advice that a session in a worktree gets on how to finish its task.
     """
 
     def __init__(
@@ -65,18 +72,18 @@ class SimulatedAgent:
 
     @cached_property
     def name(self) -> str:
-        """What everybody calls it, such as ``claude-1``."""
+        """The agent's name in synapse-git, such as ``claude-1``."""
         return programs.named(self.box, self.program, self.session)
 
     @property
     def shell_env(self) -> dict[str, str]:
-        """The variables by which Claude Code's commands are known."""
+        """The environment variables that identify a command as this Claude Code session's."""
         return {"CLAUDECODE": "1", "CLAUDE_CODE_SESSION_ID": self.session} | self.env
 
     # ---- events ----
 
     def fire(self, event: str, raw: bytes, tool: str = "") -> list[Result]:
-        """How each hook for ``event`` and ``tool`` ends when it is given ``raw``. Nothing is checked."""
+        """Run the hooks for ``event`` and ``tool`` with the payload ``raw``, and return their unchecked results."""
         return self.route.fire(event, raw, tool, self.env)
 
     def recorded(self, kind: str, **values: str) -> dict[str, Any]:
@@ -87,12 +94,12 @@ class SimulatedAgent:
         return self._send(name, {"session_id": self.session, "cwd": str(self.cwd), "hook_event_name": name, **payload})
 
     def heard(self) -> str:
-        """All that the hooks have said since this was last asked."""
+        """Return everything that the hooks have told the agent since the last call of this method."""
         unheard, self._unheard = self._unheard, []
         return "\n".join(unheard)
 
     def heard_by_next_call(self) -> str:
-        """`heard`, after a call that does nothing."""
+        """Run a command that does nothing, so that pending notices arrive, and return `heard`."""
         self.run("true")
         return self.heard()
 
@@ -115,13 +122,13 @@ class SimulatedAgent:
 
     @classmethod
     def started(cls, *arguments: Any, source: str = "startup", **options: Any) -> Self:
-        """One whose hooks have heard of its start."""
+        """Create an agent, and fire its session-start hook."""
         agent = cls(*arguments, **options)
         agent.start_session(source=source)
         return agent
 
     def start_session(self, session: str = "", **payload: Any) -> Outcome:
-        """``session``: a new id, as after ``/clear``."""
+        """Fire the session-start hook. ``session`` sets a new id, as after ``/clear``."""
         self.session = session or self.session
         return self._send(self._events.start, self.recorded("start") | payload)
 
@@ -129,7 +136,7 @@ class SimulatedAgent:
         return self._send(self._events.end, self.recorded("end") | payload)
 
     def exit(self, *, suddenly: bool = False) -> None:
-        """End its process. ``suddenly``: no hook hears of it."""
+        """End the agent's process. With ``suddenly``, the session-end hook is not fired."""
         if not suddenly:
             self.end_session()
         self.route.close()
@@ -137,12 +144,13 @@ class SimulatedAgent:
     # ---- the two halves of a call ----
 
     def begin(self, tool: str, given: dict[str, Any], **payload: Any) -> Outcome:
+        """Fire the hook that precedes a call of ``tool`` with the input ``given``."""
         call = {"tool_name": tool, "tool_input": given, "tool_use_id": f"call-{next(_numbers)}"}
         self._last_call = outcome = self.event(self._events.before, **call | payload)
         return outcome
 
     def begin_edit(self, path: Path | str, kind: str = "edit", **payload: Any) -> Outcome:
-        """``kind``: one of `programs.EDIT_TOOLS`."""
+        """Fire the hook that precedes an edit. ``kind`` is one of `programs.EDIT_TOOLS`."""
         self._last_call = outcome = self._send(self._events.before, self.recorded(kind, path=str(path)) | payload)
         return outcome
 
@@ -173,9 +181,13 @@ class SimulatedAgent:
         yes: bool = False,
         **payload: Any,
     ) -> Outcome:
-        """Do ``action`` between the hooks, unless they refuse it. A `Result` with a status is reported as a failure.
+        """Simulate a whole tool call: run ``action`` between the hooks, unless they refuse it.
 
-        ``check``: the call must be checked, allowed, and succeed. ``yes``: what the person answers if asked.
+        If the action returns a `Result` with a nonzero status, the call is reported as failed.
+
+        Args:
+            check: Assert that the call was checked by the guard, was allowed, and succeeded.
+            yes: The user approves if the hook asks.
         """
         outcome = self.begin(tool, given, **payload)
         if outcome.decision is Decision.ALLOW or (yes and outcome.decision is Decision.ASK):
@@ -200,7 +212,7 @@ class SimulatedAgent:
         return self.call("Write", given, lambda: self.box.write(path, text, cwd=self.cwd), **options)
 
     def append(self, path: str, line: str = "by an agent", **options: Any) -> Outcome:
-        """A Write whose input does not tell the content."""
+        """Append a line with a Write call whose input does not include the content."""
         file = self.cwd / path
 
         def add_line() -> None:
@@ -224,19 +236,19 @@ class SimulatedAgent:
         return self.call("Bash", {"command": command}, lambda: self.shell(command), **options)
 
     def play_turn(self, prompt: str, commands: Iterable[str]) -> None:
-        """The person says yes to each question. A command may fail, but must not be denied."""
+        """Simulate a whole turn in which the user approves everything. A command may fail, but not be denied."""
         self.event("UserPromptSubmit", prompt=prompt)
         for command in commands:
             assert self.run(command, yes=True, check=False).result is not None, command
         self.event("Stop")
 
     def run_script(self, body: str) -> Outcome:
-        """A command whose effects no parser can see."""
+        """Run ``body`` from a script file, so that the command line does not reveal its effects."""
         script = self.box.write(f"script-{next(_numbers)}.sh", body, cwd=self.box.home)
         return self.run(f"sh {script}")
 
     def dry_run(self, command: str) -> Outcome:
-        """What the hook says before a command, which then does nothing. It must have been checked."""
+        """Return the hook's answer for ``command`` without running it. Assert that the guard checked the call."""
         call = self.begin_command(command)
         assert call.was_checked, call
         if not call.refusal:
@@ -244,7 +256,7 @@ class SimulatedAgent:
         return call
 
     def shell(self, command: str) -> Result:
-        """Run a command in its shell with no hook around it, as when the person types ``!``."""
+        """Run a command in the agent's shell without any agent hook, as when the user types ``!``."""
         if self.route.has_own_process:  # the guard knows Claude Code's shell by this wrapper
             command = f"eval {shlex.quote(command)} && pwd -P >| /dev/null"
         return self.route.run(["bash", "-c", command], self.shell_env)

@@ -32,7 +32,7 @@ def stop_jobs():
 
 
 def ask_child(request):
-    """Have another agent's process below this one answer ``request``."""
+    """Forward ``request`` to a nested agent process, which is started on first use."""
     if not _jobs:
         pipe = subprocess.PIPE
         _jobs.append(subprocess.Popen([sys.executable, "-S", __file__], stdin=pipe, stdout=pipe, text=True))

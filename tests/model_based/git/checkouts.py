@@ -1,4 +1,8 @@
-"""Three agents in two checkouts of one repository: claims come and go, and every command is held to the rule."""
+"""The base of a state machine in which three agents use Git in two checkouts of one repository.
+
+Claims are taken and released at random. `Checkouts.perform` runs a Git command and checks the guard's rule: no commit
+changes a path that another agent holds, and a command is refused only if it would have.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,8 @@ SCOPES = (*FILES, "f", "g", "new")
 
 _QUIET = {"GIT_EDITOR": "true"}
 
-# What Git keeps while an operation waits, and what ends it. A patch by itself lies where those of a rebase do.
+# The files that mark an unfinished operation, and the command that ends each. `git am` uses the same directory as a
+# rebase, so its mark comes first.
 _GIVING_UP = {
     "rebase-apply/applying": ("am", "--abort"),
     "rebase-apply": ("rebase", "--abort"),
@@ -35,7 +40,7 @@ _GIVING_UP = {
 
 
 class Actor(NamedTuple):
-    """Who does something, in which checkout, and whether in spite of everybody."""
+    """The agent that runs a command, the checkout in which it runs, and whether it overrides the guard."""
 
     agent: str
     place: str
@@ -52,12 +57,15 @@ actors = st.builds(
 
 
 def refused(ended: Result) -> bool:
-    """Was it the guard that stopped it? What was overridden is mentioned as well, and may stop for another reason."""
+    """Return true if the guard stopped the command.
+
+    The guard also prints the conflicts that were overridden, and such a command may still fail for another reason.
+    """
     return ended.code != 0 and "(SCOPE_CONFLICT)" in ended.err
 
 
 def _make_room(root: Path, path: str) -> None:
-    """Nothing but directories above, and neither a link nor a directory in its place."""
+    """Remove any file or symlink among the parents of ``path``, and any symlink or directory at ``path``."""
     file = root / path
     for found in (*reversed(file.parents[: path.count("/")]), file):
         if found.is_symlink() or (found != file and found.is_file()):
@@ -67,7 +75,7 @@ def _make_room(root: Path, path: str) -> None:
 
 
 class Checkouts(RuleBasedStateMachine):
-    """One run. ``box`` and ``layout`` are set by the test; every run has a repository of its own in that box."""
+    """One run of the machine. The test sets ``box`` and ``layout``, and each run gets its own repository."""
 
     box: Box
     layout: Callable[[Box, str], Layout]
@@ -75,7 +83,7 @@ class Checkouts(RuleBasedStateMachine):
 
     @initialize()
     def start(self) -> None:
-        """Both checkouts stand on the same commit of all files, and have the guard."""
+        """Create both guarded checkouts at the same commit, and take the initial claims."""
         type(self).runs += 1
         made = type(self).layout(self.box, f"machine-{self.runs}")
         self.roots, self.number = made.roots, 0
@@ -99,6 +107,7 @@ class Checkouts(RuleBasedStateMachine):
         paths=st.lists(st.sampled_from(SCOPES), min_size=1, max_size=2),
     )
     def widen(self, agent: str, place: str, paths: list[str]) -> None:
+        """Add paths to an agent's claim."""
         self.claim(agent, place, paths)
 
     def claim(self, agent: str, place: str, paths: list[str]) -> None:
@@ -111,7 +120,7 @@ class Checkouts(RuleBasedStateMachine):
         self.oracle.hub("POST", "/v2/release", self._task(agent, place))
 
     def teardown(self) -> None:
-        """Runs share a hub, which grants so many claims and no more."""
+        """Release all claims, since the runs share a hub and the hub limits the number of claims."""
         for agent in AGENTS:
             for place in (*PLACES, SHARED):
                 self.release(agent, place)
@@ -124,10 +133,9 @@ class Checkouts(RuleBasedStateMachine):
         here = checkout.find(str(self.roots[place]), self.box.env)
         return Key(here.namespace(create=True), here.tree(create=True), prefix)
 
-    # ---- what all operations go through ----
-
+    # ---- helpers for all operations ----
     def git(self, place: str, *arguments: str) -> Result:
-        """What is not judged, and may fail."""
+        """Run a setup command that overrides the guard. It is not checked, and may fail."""
         return self.box.git(*arguments, cwd=self.roots[place], env={**_QUIET, "SYNAPSE_OVERRIDE": "machine"})
 
     def write(self, place: str, paths: list[str]) -> None:
@@ -145,9 +153,11 @@ class Checkouts(RuleBasedStateMachine):
         cwd: Path | None = None,
         stdin: str = "",
     ) -> Result:
-        """Do it, and hold it to the rule, in both directions.
+        """Run a Git command, and assert that the guard was neither too strict nor too lax.
 
-        ``due``: what it would change, if the index does not show that once it is refused; ``whole``: as in `Oracle`.
+        Args:
+            due: The paths that the command would change, if the index does not show them after a refusal.
+            whole: See `Oracle.made`.
         """
         heads = {place: self.oracle.head(place) for place in PLACES}
         held, known = self.oracle.held(who.agent), self.oracle.known()
@@ -165,9 +175,9 @@ class Checkouts(RuleBasedStateMachine):
         return ended
 
     def see_through(self, who: Actor, verb: str, ended: Result, begun: str, answer: str, *, whole: bool = True) -> None:
-        """Answer conflicts of contents with ``--continue``, ``--skip`` or ``--abort``, until the operation is over.
+        """Answer each merge conflict with ``--continue``, ``--skip`` or ``--abort``, until the operation ends.
 
-        ``begun``: the commit that it began on, which the way out of a refusal must lead back to.
+        ``begun`` is the commit at which the operation began. After a refusal, the advice must lead back to it.
         """
         for _ in range(4):
             if refused(ended):
@@ -181,7 +191,7 @@ class Checkouts(RuleBasedStateMachine):
         self.tidy(who.place)
 
     def give_up(self, place: str, ended: Result, begun: str) -> None:
-        """What the refusal offers leads back to where it began."""
+        """Run the abort command that the refusal prints, if any, and assert that HEAD is back at ``begun``."""
         for line in ended.err.splitlines():
             if line.startswith("Abort the"):
                 self.box.done("sh", "-c", line.partition(":  ")[2], cwd=self.roots[place])

@@ -1,4 +1,4 @@
-"""Where the two checkouts of the machine lie: each way that a repository can have two."""
+"""The repository layouts in which the Git state machine gets its two checkouts."""
 
 from __future__ import annotations
 
@@ -13,9 +13,11 @@ FILES = ("f/a", "f/b", "g/c", 'g/"d\n é', "top")
 
 
 class Layout(NamedTuple):
-    """``roots``: the top of each checkout, both on the same commit and on branches called as they are; the guard is in.
+    """Two guarded checkouts, ``main`` and ``side``, at the same commit. Each is on the branch of its name.
 
-    ``prefix``: what the paths of ``main`` begin with where they are claimed.
+    Attributes:
+        roots: The root directory of each checkout.
+        prefix: What claims put in front of the paths of ``main``, such as a submodule's directory.
     """
 
     roots: dict[str, Path]
@@ -28,7 +30,7 @@ def _seed(box: Box, name: str) -> Path:
         box.write(path, "base\n", cwd=root)
     box.done("git", "add", ".", cwd=root)
     box.done("git", "commit", "-q", "--amend", "-m", "files", cwd=root)
-    # The root stays common to both branches: it is never on top, where it could be amended.
+    # An extra commit keeps the root commit from being amended, so both branches always share it.
     box.done("git", "commit", "-q", "--allow-empty", "-m", "start", cwd=root)
     return root
 
@@ -62,7 +64,7 @@ def _sparse(box: Box, name: str) -> Layout:
 
 
 def _submodule(box: Box, name: str) -> Layout:
-    """The one is a submodule, the other a worktree of its repository, which is in no superproject."""
+    """``main`` is a submodule. ``side`` is a worktree of its repository, outside of any superproject."""
     seed, outer = _seed(box, f"{name}-seed"), box.init(name)
     box.done("git", "-c", "protocol.file.allow=always", "submodule", "--quiet", "add", seed, "lib", cwd=outer)
     box.done("git", "commit", "-qm", "lib", cwd=outer)
@@ -76,4 +78,4 @@ LAYOUTS: dict[str, Callable[[Box, str], Layout]] = {
     "sparse": _sparse,
     "submodule": _submodule,
 }
-"""By name, what makes one below the working directory."""
+"""For each layout's name, the function that creates it below the working directory."""

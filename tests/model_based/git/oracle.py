@@ -1,4 +1,7 @@
-"""What is true of checkouts, by Git's word and the hub's alone: it imports nothing that judges."""
+"""The Git state machine's oracle: which paths a commit changed, and which paths are claimed.
+
+It only asks Git and the hub, and imports none of the guard's logic.
+"""
 
 from __future__ import annotations
 
@@ -13,19 +16,19 @@ from tests.support.box import Box
 
 
 class Touched(NamedTuple):
-    """Paths, or scopes: those that count in a checkout of its own, and those that count in the shared tree."""
+    """Changed or claimed paths: those that count in the checkout itself, and those in the shared tree."""
 
     here: frozenset[str]
     shared: frozenset[str]
 
     def within(self, held: Touched) -> set[str]:
-        """Those that overlap what is held."""
+        """Return the paths that overlap the claimed paths ``held``."""
         pairs = ((self.here, held.here), (self.shared, held.shared))
         return {path for paths, scopes in pairs for path in paths if any(_overlap(path, scope) for scope in scopes)}
 
 
 class Key(NamedTuple):
-    """How claims in a checkout are keyed: its project, its tree, and what each of its paths begins with there."""
+    """Identifies a checkout's claims: its namespace, its tree, and the prefix that claims add to its paths."""
 
     namespace: str
     tree: str
@@ -33,13 +36,14 @@ class Key(NamedTuple):
 
 
 def _overlap(one: str, other: str) -> bool:
-    """Is either the other or above it? By parts, not by text."""
+    """Return true if the paths are equal or one is above the other. It compares components, not text."""
     return all(left == right for left, right in zip(one.split("/"), other.split("/"), strict=False))
 
 
 class Oracle:
-    """Asks about the checkouts ``roots`` of one repository, by name, and about the claims under their ``keys``, in
-    their trees and in the shared ones of their namespaces.
+    """Queries the checkouts ``roots`` of one repository, and the claims under their ``keys``.
+
+    A method's ``place`` is a checkout's name. The claims include the shared ones of each checkout's namespace.
     """
 
     def __init__(self, box: Box, roots: dict[str, Path], keys: dict[str, Key]) -> None:
@@ -49,11 +53,11 @@ class Oracle:
         self.empty = self.ask("main", "hash-object", "-t", "tree", "/dev/null")[0]
 
     def ask(self, place: str, *arguments: str) -> list[str]:
-        """The lines of Git's answer in ``place``."""
+        """Run Git in ``place``, and return the lines of its output."""
         return self.box.done("git", *arguments, cwd=self.roots[place]).splitlines()
 
     def head(self, place: str) -> str:
-        """The commit that ``place`` stands on; the empty tree where there is none yet."""
+        """Return the HEAD commit of ``place``, or the empty tree if its branch has no commit yet."""
         found = self.box.git("rev-parse", "--quiet", "--verify", "HEAD", cwd=self.roots[place])
         return found.out.strip() or self.empty
 
@@ -63,7 +67,7 @@ class Oracle:
         return frozenset(self.ask(place, "rev-list", "--all", "--reflog"))
 
     def differ(self, place: str, *arguments: str) -> frozenset[str]:
-        """The names in ``git diff ARGUMENTS``, both of a rename."""
+        """Return the paths in ``git diff ARGUMENTS``. A rename gives both of its paths."""
         options = ("--no-ext-diff", "--name-only", "--no-renames", "-z", "--ignore-submodules=none")
         found = self.box.done("git", "diff", *options, *arguments, cwd=self.roots[place])
         return frozenset(found.split("\0")[:-1])
@@ -79,9 +83,13 @@ class Oracle:
         return file.read_text().split() if file.exists() else []
 
     def made(self, place: str, old: str, known: Iterable[str], *, whole: bool) -> Touched:
-        """What has changed in ``place`` since ``old`` by commits that are not among those that were ``known``.
+        """Return the paths that new commits have changed in ``place`` since ``old``.
 
-        ``whole``: they make up all of it, else what else has come was made before and is nobody's edit.
+        A commit is new if it is not in ``known``.
+
+        Args:
+            whole: Attribute the whole difference from ``old`` to the new commits. If false, as for a rebase, changes
+                that came with existing commits count as nobody's edit.
         """
         new = self.head(place)
         if new in (old, self.empty):
@@ -108,7 +116,7 @@ class Oracle:
         return found
 
     def held(self, agent: str) -> dict[str, Touched]:
-        """What others than ``agent`` hold, in each place."""
+        """Return the paths that agents other than ``agent`` hold, for each checkout."""
         claims = [claim for claim in self.hub("GET", "/v2/claims?limit=1000")["claims"] if claim["owner"] != agent]
         return {
             place: Touched(_scopes(claims, key), _scopes(claims, key._replace(tree="")))
@@ -117,6 +125,6 @@ class Oracle:
 
 
 def _scopes(claims: list[dict[str, Any]], key: Key) -> frozenset[str]:
-    """What ``claims`` hold under ``key``, as the checkout itself calls it."""
+    """Return the paths that ``claims`` hold under ``key``, relative to the checkout."""
     found = [claim["paths"] for claim in claims if (claim["namespace"], claim["worktree"]) == key[:2]]
     return frozenset(path.removeprefix(key.prefix) for paths in found for path in paths)

@@ -1,7 +1,7 @@
-"""Random operations of Git by three agents in two checkouts, before an oracle that trusts nobody.
+"""Three agents run random Git operations in two checkouts, and an independent oracle checks the guard.
 
-It reads ``git log``, the live claims and who overrode what, and knows the rule in its own words: no commit by anyone
-but the holder changes a path that is held at that moment, and whatever is refused would have.
+The oracle reads ``git log`` and the live claims, and knows who overrode the guard. It checks two things. Only the
+holder's commits may change a path that is claimed at that moment. Every refused command would have changed such a path.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ class GitMachine(Checkouts):
         form=st.sampled_from(["-q", "-qn", "-q --amend", "-q --fixup HEAD", "-q -a"]),
     )
     def commit(self, who: Actor, paths: list[str], kind: str, form: str) -> None:
-        """What is staged, with or without hooks to verify it."""
+        """Stage changes and commit them, with or without the verifying hooks."""
         for path in paths:
             self._change(who.place, path, kind)
         self._commit(who, *form.split())
@@ -76,7 +76,7 @@ class GitMachine(Checkouts):
 
     @rule(who=actors, paths=several, form=st.sampled_from(["--", "-o --", "-i --", "-p --"]))
     def commit_named(self, who: Actor, paths: list[str], form: str) -> None:
-        """One path of those that were changed, with the others staged or not."""
+        """Change several paths and name only one in the commit command. The others may be staged."""
         self.write(who.place, paths)
         if form != "-p --":
             self.git(who.place, "add", "--sparse", *paths[1:])
@@ -92,7 +92,7 @@ class GitMachine(Checkouts):
         form=st.sampled_from(["commit -q", "commit -qn", "update-ref HEAD"]),
     )
     def begin(self, who: Actor, paths: list[str], verb: str, form: str) -> None:
-        """A branch with a first commit of its own, of what the index still holds or of little."""
+        """Make the first commit of an orphan branch, from the old index or from only a few files."""
         self.number += 1
         self.git(who.place, *verb.split(), f"fresh-{self.number}")
         self.write(who.place, paths)
@@ -107,7 +107,7 @@ class GitMachine(Checkouts):
         self.tidy(who.place)
 
     def _commit_by_hand(self, who: Actor, path: str, kind: str, parent: str = "HEAD") -> tuple[str, Touched]:
-        """A commit that no reference knows, and what it changes."""
+        """Create an unreferenced commit with `commit-tree`. Return it, and the paths that differ from HEAD."""
         self.git(who.place, "read-tree", "-u", "--reset", parent)
         self._change(who.place, path, kind)
         tree = self.oracle.ask(who.place, "write-tree")[0]
@@ -124,7 +124,10 @@ class GitMachine(Checkouts):
         ref=st.sampled_from(["HEAD", "branch", "from there", "its HEAD from there", "from nowhere"]),
     )
     def plumb(self, who: Actor, clash: str, path: str, kind: str, ref: str) -> None:
-        """A commit made by hand, put where a checkout stands, from wherever, or instead of the last."""
+        """Move a checkout to a handmade commit with `update-ref`, which may run in another directory.
+
+        The commit follows the last commit or replaces it.
+        """
         self._clash(clash)
         made, due = self._commit_by_hand(who, path, kind, "HEAD~1" if ref == "HEAD" else "HEAD")
         git_dir = self.oracle.ask(who.place, "rev-parse", "--absolute-git-dir")[0]
@@ -138,7 +141,7 @@ class GitMachine(Checkouts):
 
     @rule(who=actors, swapped=st.booleans())
     def merge_by_hand(self, who: Actor, swapped: bool) -> None:
-        """With the branch that stood there as first parent or as second."""
+        """Build a merge commit with plumbing commands. The current branch is its first or second parent."""
         parents = [who.other, "HEAD"] if swapped else ["HEAD", who.other]
         merged = self.git(who.place, "merge-tree", "--write-tree", *parents)
         if merged.code == 0:
@@ -154,7 +157,7 @@ class GitMachine(Checkouts):
         form=st.sampled_from([*ARRIVALS, "checkout -q -B", "switch -q -C", "fetch -q -u ."]),
     )
     def arrive(self, who: Actor, path: str, form: str) -> None:
-        """At a commit made by hand, by commands that move the checkout."""
+        """Move the checkout to a handmade commit, with merge, reset, checkout, switch or fetch."""
         begun = self.oracle.head(who.place)
         made, due = self._commit_by_hand(who, path, "edit")
         named = [] if form in ARRIVALS else [who.place]
@@ -166,7 +169,7 @@ class GitMachine(Checkouts):
 
     @rule(who=actors, path=st.sampled_from(["f/a", "new/x", "top"]))
     def fast_import(self, who: Actor, path: str) -> None:
-        """A stream of commands, into the branch that is checked out."""
+        """Add a commit to the checked-out branch with `git fast-import`."""
         self.number += 1
         stream = (
             f"commit refs/heads/{who.place}\ncommitter A <a@example.invalid> 1 +0000\ndata 1\nx\n"
@@ -177,7 +180,7 @@ class GitMachine(Checkouts):
         self.tidy(who.place)
 
     def _clash(self, path: str) -> None:
-        """Both branches change it, each in its own way and with leave."""
+        """Prepare a conflict: commit different changes of ``path`` on both branches, overriding the guard."""
         if path:
             for place in PLACES:
                 self.write(place, [path])
@@ -191,7 +194,7 @@ class GitMachine(Checkouts):
         answer=answers,
     )
     def merge(self, who: Actor, clash: str, form: str, answer: str) -> None:
-        """The other branch, clean, forward or after conflicts."""
+        """Merge the other branch: cleanly, by fast-forward, or with conflicts."""
         self._clash(clash)
         begun, named, options = self.oracle.head(who.place), [who.other], form.split()
         if form == "octopus":
@@ -208,7 +211,7 @@ class GitMachine(Checkouts):
 
     @rule(who=actors)
     def squash(self, who: Actor) -> None:
-        """What the other branch has, as one commit that knows nothing of it."""
+        """Squash-merge the other branch."""
         if self.git(who.place, "merge", "-q", "--squash", who.other).code == 0:
             self._commit(who, "-q", "--allow-empty")
         self.tidy(who.place)
@@ -221,7 +224,7 @@ class GitMachine(Checkouts):
         answer=answers,
     )
     def pick(self, who: Actor, clash: str, verb: str, count: int, answer: str) -> None:
-        """One commit or two, of the other branch or back from here."""
+        """Cherry-pick one or two commits of the other branch, or revert one or two of this branch."""
         self._clash(clash)
         begun, named = self.oracle.head(who.place), who.other if verb == "cherry-pick" else "HEAD"
         commits = self.oracle.ask(who.place, "rev-list", "--no-merges", "--min-parents=1", f"-{count}", named)
@@ -238,7 +241,7 @@ class GitMachine(Checkouts):
         answer=answers,
     )
     def rebase(self, who: Actor, clash: str, form: str, answer: str) -> None:
-        """Onto the other branch, by either backend."""
+        """Rebase onto the other branch, with either backend."""
         self._clash(clash)
         begun = self.oracle.head(who.place)
         words = ["pull", "-q", "--rebase", "."] if form == "pull" else ["rebase", "-q", *_words(form)]
@@ -247,7 +250,7 @@ class GitMachine(Checkouts):
 
     @rule(who=actors, clash=clashes, how=st.sampled_from(REWRITINGS), answer=answers)
     def rewrite(self, who: Actor, clash: str, how: str, answer: str) -> None:
-        """The last two commits, as one, without the first, or the other way round."""
+        """Rewrite the last two commits: squash them, drop the first, or swap them."""
         self._clash(clash)
         begun = self.oracle.head(who.place)
         if len(self.oracle.ask(who.place, "rev-list", "--first-parent", "-3", "HEAD")) == 3:
@@ -257,7 +260,7 @@ class GitMachine(Checkouts):
 
     @rule(who=actors, path=files)
     def rebase_and_commit(self, who: Actor, path: str) -> None:
-        """A commit that a command of the rebase makes."""
+        """Make a commit from the `--exec` command of a rebase."""
         begun = self.oracle.head(who.place)
         if path != 'g/"d\n é':
             script = f"mkdir -p f g; echo {self.number} >{path}; git add -A --sparse; git commit -qm x"
@@ -266,7 +269,7 @@ class GitMachine(Checkouts):
 
     @rule(who=actors, form=st.sampled_from(["am -q", "am -q -3", "am -q --no-verify"]), answer=answers)
     def mailbox(self, who: Actor, form: str, answer: str) -> None:
-        """The other branch's last commits, as patches."""
+        """Apply the other branch's last two commits with `git am`."""
         begun = self.oracle.head(who.place)
         patches = self.box.done("git", "format-patch", "-2", "--stdout", who.other, cwd=self.roots[who.place])
         ended = self.perform(who, *form.split(), stdin=patches)
@@ -274,7 +277,7 @@ class GitMachine(Checkouts):
 
     @rule(who=actors, form=st.sampled_from(["--soft", "--mixed", "--hard"]), back=st.sampled_from(["~1", "~2", "@{1}"]))
     def reset(self, who: Actor, form: str, back: str) -> None:
-        """Back, which nobody stops; what is committed from there is a change."""
+        """Reset to an earlier commit, which is never refused. A commit made from there is checked as usual."""
         if len(self.oracle.ask(who.place, "rev-list", "--first-parent", "-4", "HEAD")) == 4 or back == "@{1}":
             ended = self.perform(who, "reset", "-q", form, f"HEAD{back}")
             assert not refused(ended)
@@ -286,7 +289,7 @@ class GitMachine(Checkouts):
 
     @rule(who=actors, paths=several, pop=st.booleans())
     def stash(self, who: Actor, paths: list[str], pop: bool) -> None:
-        """Put aside, taken up in either checkout, and committed."""
+        """Stash changes, pop them in either checkout, and commit them."""
         self.write(who.place, paths)
         ended = self.perform(who, "stash", "push", "-q", "--include-untracked")
         assert not refused(ended)
@@ -306,8 +309,8 @@ def _words(form: str) -> list[str]:
 
 
 @pytest.mark.parametrize("layout", variants(LAYOUTS, short=["linked"]))
-def test_nothing_held_is_changed_and_nothing_free_is_refused(box: Box, layout: str) -> None:
-    """Whatever three agents do with Git in two checkouts, wherever these lie."""
+def test_claimed_paths_are_protected_and_free_paths_are_never_refused(box: Box, layout: str) -> None:
+    """This holds for random Git operations of three agents, in each layout of the two checkouts."""
 
     class Machine(GitMachine):
         pass
