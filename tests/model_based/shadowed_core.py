@@ -205,7 +205,7 @@ class CoreMachine(RuleBasedStateMachine):
             self.check(self.do(take(f"{owner}{number}", principal, key, f"wt:f{number}", [], 30.0, False)), expected)
 
     @invariant()
-    def the_registry_is_the_model_s(self) -> None:
+    def claims_match_the_model(self) -> None:
         """INV-ME-1, INV-LL-1, INV-LL-2: the same claims are live, with the same owner, end and epoch."""
         live = {key: claim for key, claim in self.state.claims.items() if claim.live(self.now)}
         assert {key: seen(claim) for key, claim in live.items()} == {

@@ -162,7 +162,7 @@ class SharedClaimsMachine(RuleBasedStateMachine):
                     assert not self.shared_claims_against(task.owner, task.tree, file)
 
     @invariant()
-    def a_shared_claim_refuses_every_stranger_who_was_not_there_first(self):
+    def shared_claims_block_other_sessions_that_did_not_claim_first(self):
         for agent, worktree, file in product(AGENTS, WORKTREES, FILES_OF[""]):
             own = [
                 task for task in self.tasks.values() if task.tree == worktree and (task.owner, agent) in SAME_SESSION

@@ -274,12 +274,12 @@ class HubMachine(CoreMachine):
         self.serve()
 
     @invariant()
-    def those_who_wait_have_no_answer(self) -> None:
+    def waiting_claims_have_no_answer(self) -> None:
         """The hub has not answered any claim that still waits in the model."""
         assert all(one.answers.empty() for one in self.waiting)
 
     @invariant()
-    def letters_wait(self) -> None:
+    def the_mailbox_has_the_stored_messages(self) -> None:
         """INV-DG-3: the mailbox has exactly the messages that reached the journal, in order."""
         assert [one.sent.body for one in self.state.mail.box("ben") if not one.notice] == self.letters
 

@@ -122,7 +122,7 @@ class TalkMachine(CoreMachine):
         self.state = again
 
     @invariant()
-    def everyone_has_to_read_what_the_model_says(self) -> None:
+    def unread_messages_match_the_model(self) -> None:
         """INV-DG-3, INV-CK-1: each agent has exactly the expected messages, with the hub's order and times."""
         for agent in ("ana", "ben", "cyd", "newcomer"):
             found = self.state.mail.waiting(agent, self.now)
@@ -143,7 +143,7 @@ class TalkMachine(CoreMachine):
             self.seen[agent] = mark
 
     @invariant()
-    def the_board_is_the_model_s(self) -> None:
+    def the_board_matches_the_model(self) -> None:
         """The notes and open offers are the expected ones, in order."""
         notes = [(n.added.at, n.added.agent, n.added.task_id, n.added.text) for n in self.state.board.notes]
         assert notes == self.talk.notes
@@ -151,7 +151,7 @@ class TalkMachine(CoreMachine):
         assert offers == self.talk.listed(self.now)
 
     @invariant()
-    def the_claim_stands(self) -> None:
+    def the_claim_is_unaffected(self) -> None:
         """INV-RR-3: no message, note or offer changes a lease."""
         assert self.state.epoch == 1 and list(self.state.claims) == [("", "held")]
 
