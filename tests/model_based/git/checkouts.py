@@ -134,6 +134,7 @@ class Checkouts(RuleBasedStateMachine):
         return Key(here.namespace(create=True), here.tree(create=True), prefix)
 
     # ---- helpers for all operations ----
+
     def git(self, place: str, *arguments: str) -> Result:
         """Run a setup command that overrides the guard. It is not checked, and may fail."""
         return self.box.git(*arguments, cwd=self.roots[place], env={**_QUIET, "SYNAPSE_OVERRIDE": "machine"})
