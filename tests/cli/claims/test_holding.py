@@ -194,7 +194,7 @@ def test_check_of_the_whole_checkout_finds_a_claim_inside(held: Box, paths: tupl
 
 
 def test_check_waits_until_a_path_is_free_and_claims_nothing(held: Box) -> None:
-    """An agent that has given up in the meantime thus leaves no claim behind. Its edit would take the claim anyway."""
+    """An agent that gives up during the wait must leave no claim behind. If it continues, its edit claims the file."""
     with subprocess.Popen(
         [PROGRAMS / "synapse-git", "check", "--wait", "100s", "src/a.py", "--agent", "ben"],
         cwd=held.cwd,

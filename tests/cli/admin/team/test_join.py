@@ -34,7 +34,7 @@ def test_joining_guards_the_repository(hosts):
     assert refused.code == 1 and "SCOPE_CONFLICT" in refused.text
 
 
-def test_an_unrelated_repository_is_guarded_only_by_the_printed_command(hosts):
+def test_an_unrelated_repository_is_unguarded_until_the_printed_command_is_run(hosts):
     a, b = hosts
     b.done("git", "remote", "remove", "origin")
     joined = join(b, *invite(a))
