@@ -288,7 +288,7 @@ def test_a_commit_built_on_the_users_correction_waits_for_the_original_writer(bo
     assert not box.done("git", "status", "--porcelain")
 
 
-def test_of_with_a_working_partner_is_refused_with_advice_to_omit_it(box, circle):
+def test_naming_a_working_partner_is_refused_with_advice_to_omit_the_of_option(box, circle):
     first, second = circle
     first.event("Stop")
     second.edit("tax.py", "return 7", "return 19")

@@ -52,7 +52,7 @@ def test_a_wait_is_not_described_as_a_refusal():
     assert log_lines(denial | {"waits": True}) == ["ben waited for a, held by claude-1"]
 
 
-def test_a_wait_for_a_task_is_past_once_the_holder_changes():
+def test_a_wait_for_a_task_is_logged_in_the_past_tense_once_the_holder_changes():
     wait = {"kind": "claim_denial", "task_id": "t", "worktree": "", "reason": "LEASE_LIVE", "waits": True}
     for holder, verb in (("claude-1", "waits"), ("cleo", "waited")):
         narrator = Narrator(Reader(PERSON), amends=True, waiting=[("ben", "t", holder)])

@@ -112,7 +112,7 @@ def test_the_live_view_shows_a_diff_and_the_losses(shop):
         type_until("l", f"synapse-git recover {shop.cwd}/notes.txt")
 
 
-def test_the_live_view_confirms_before_it_allows_undoes_or_commits(box):
+def test_the_live_view_asks_for_confirmation_to_approve_undo_or_commit(box):
     first, second = two_agents(box)
     first.write("src/a.py", "a = 2\n")
     second.write("src/b.py", "b = 2\n")

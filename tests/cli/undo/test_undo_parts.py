@@ -104,7 +104,7 @@ def test_one_invalid_range_cancels_the_whole_undo(box, work):
     assert remaining(work) == "a1 a4 a7 b1 b4 b7"
 
 
-def test_an_operand_is_a_file_name_first_and_never_a_glob(box, work):
+def test_an_existing_file_name_wins_over_a_range_and_a_range_is_not_a_glob(box, work):
     """`a:1` means the file of that name if there is one. In a line range, `[ab]` is a literal name."""
     work.turn("echo new >a:1; echo new >'[ab]'; mkdir sub")
     box.done("synapse-git", "undo", work.agent.name, "--", "../a:1", "../[ab]:1", ":/b:2-99", cwd=box.cwd / "sub")
