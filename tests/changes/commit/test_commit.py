@@ -123,7 +123,7 @@ def test_an_interrupted_commit_leaves_no_lock_and_a_consistent_index(repo, hook,
         assert repo.git("show", "HEAD:a") == MINE
 
 
-def test_dependent_lines_are_committed_only_with_the_lines_they_need(repo):
+def test_dependent_lines_are_refused_alone_but_commit_with_the_lines_they_need(repo):
     repo.edit("bob", "a", "by ana", "by ana, and better")
     ended = repo.box.synapse("commit", "-m", "x", "--of", "bob")
     assert ended.code == 1 and ended.err.endswith("synapse-git commit --of ana --of bob -m x -- a\n")
