@@ -23,10 +23,13 @@ def open_store(env: Mapping[str, str], here: Checkout) -> Store | None:
 
     Raises: CheckoutError.
     """
+    # A submodule uses the history of its outermost superproject, ``here.outer``. It is "installed" if our Git hooks
+    # were set up there.
     common_dir = os.path.realpath(here.outer.common_dir)
     if here.outer.installed():
         check_not_hidden(env, common_dir)
     has_history = here.outer.installed() or location.exists(location.folder(env, common_dir))
+    # Backups and quarantined files that earlier releases left behind count as a history too.
     if (
         has_history
         or os.path.isdir(legacy_versions.folder(here.common_dir))
@@ -47,12 +50,13 @@ def bring_up_to_date(caller: Caller, archive: Archive, root: str, say: Callable[
         existing_roots = (worktree.root for worktree in archive.store.worktrees() if os.path.lexists(worktree.root))
         for candidate in dict.fromkeys([root, *existing_roots]):
             answer = hub_client.ask_running(caller.hub, f"/v2/history?root={quote(os.fsencode(candidate))}")
-            if answer is None:
+            if answer is None:  # no hub is running
                 break
             if answer.document["recording"]:
                 return True
     try:
         if archive.store.writable and os.path.lexists(f"{root}/.git"):
+            # Register this worktree in the store before catching up.
             identity = checkout_ids.lookup(checkout.at(root), "worktree")
             archive.store.worktree(root, identity and f"wt:{identity}")
         archive.catch_up()

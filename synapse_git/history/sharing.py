@@ -67,6 +67,7 @@ class Sharing(NamedTuple):
 
     def of(self, here: Checkout, path: str) -> Shared:
         """Return how much of a file is shared. ``path`` is the name that Git uses for the file in ``here``."""
+        # The rules match paths in the outermost superproject. For a submodule, ``here.prefix`` is its path there.
         path = f"{here.prefix}/{path}" if here.prefix else path
         share = min(_decide(self.rules, path), Shared.FILE if self.limit is None else _decide(self.limit, path))
         return Shared.NOTHING if share is Shared.LINES and not self.auto_claim else share
@@ -108,6 +109,7 @@ def parse(values: Iterable[str]) -> tuple[Rule, ...]:
 
 def _rule(word: str) -> Rule:
     if word.startswith("!"):
+        # Unlike `Patterns.of`, `Patterns.protecting` lets a star match slashes too.
         return Rule(Patterns.protecting([word[1:]]), shares=False)
     return Rule(Patterns.of([word]))
 

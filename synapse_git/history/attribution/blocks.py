@@ -29,6 +29,7 @@ def run_lengths(lines: Sequence[bytes], text: bytes) -> list[int]:
     [4, 4, 0]
     """
     lengths = [0] * len(lines)
+    # The current run starts at ``lines[first]``, and ``at`` is its position in ``text``.
     first, run, at = 0, b"", -1
     # The final None ends the last run.
     for index, line in enumerate([*lines, None]):

@@ -33,6 +33,7 @@ def cause_of(changed: ObservedChange, windows: Iterable[HookWindow]) -> Cause:
     for window in windows:
         if window.root == changed.worktree.root and window.began - CLOCK_STEP_S <= changed.at <= window.ended:
             agents.add(window.agent)
+    # ``is_dated`` is false if the time of the change is unknown. An empty `Cause` stands for the user.
     if not agents or not changed.is_dated:
         return Cause()
     return Cause(Writer(tuple(sorted(agents)), "probably", doubt=BY_AGENTS_HOOK), reason="a hook")

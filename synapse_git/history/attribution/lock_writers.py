@@ -24,7 +24,9 @@ def credited(cause: Cause, changed: ObservedChange, calls: Iterable[Call]) -> Ca
     if writer is None or writer.agents == cause.writer.agents:
         return cause
     is_by_job = cause.writer.how == "background"
+    # ``unnamed`` means that the call does not name the lock file, so only the time of the change points to it.
     is_by_timing = cause.unnamed or is_by_job
+    # A lock file that Git has written, that equals HEAD's version or that is gone does not follow from the manifests.
     if not is_by_timing or cause.from_git or changed.clean or changed.is_deleted:
         return cause
     suspected = [call for call in calls if call.agent in cause.writer.agents]
@@ -46,4 +48,5 @@ def _may_have_installed(call: Call, changed: ObservedChange) -> bool:
 
 def _tests_or_builds(call: Call) -> bool:
     steps = call.steps or ()
+    # `Purpose.RUNS` is a compiler, a test runner or an unknown program. `WriteExtent.INSTALLED` marks an install.
     return any(step.purpose is Purpose.RUNS and step.reach is not WriteExtent.INSTALLED for step in steps)

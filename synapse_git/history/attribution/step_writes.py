@@ -50,6 +50,8 @@ class StepWrites:
 
     def note(self, changed: ObservedChange, finding: Attribution) -> None:
         """Remember that the finding's steps wrote the file, if the evidence is strong and points to one agent."""
+        # `Evidence.TARGET` means that the step is known to write this file. Stronger evidence means that the step's
+        # text was found in the change.
         has_written_text = finding.is_whole_edit or finding.evidence > Evidence.TARGET
         if not (has_written_text or finding.evidence is Evidence.TARGET) or len(finding.agents) > 1:
             return

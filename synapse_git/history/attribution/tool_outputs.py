@@ -55,6 +55,7 @@ class Expectation(IntEnum):
 def only_writer(manifests: Iterable[Manifest]) -> Writer | None:
     """Return the writer who has changed the manifests, or None unless there is exactly one known writer."""
     owners = NOBODY.union(*(manifest.owners for manifest in manifests))
+    # The name '' stands for the user. An owner is "doubtful" if it may be either an agent or the user.
     agents = names(owners)
     if len(agents) != 1 or any(owner.is_doubtful for owner in owners):
         return None
@@ -74,6 +75,7 @@ def expectation(step: WritingStep, path: str, *, has_own_manifest: bool, has_one
         has_one_declarer: exactly one known writer has changed the lock file's manifests; see `only_writer`.
     """
     name = os.path.basename(path)
+    # ``step.outputs`` has patterns for the lock files and manifests that the step's package manager updates.
     if any(fnmatchcase(name, pattern) for pattern in step.outputs):
         if step.reach is WriteExtent.INSTALLED:
             return Expectation.INSTALLED
@@ -81,6 +83,7 @@ def expectation(step: WritingStep, path: str, *, has_own_manifest: bool, has_one
     if step.runs_tests and is_snapshot(path):
         return Expectation.BY_PRODUCT
     has_reason = has_own_manifest or (has_one_declarer and package_managers.is_updated_by_runs(path))
+    # `WriteExtent.UNTRACKED` marks a step such as a test runner, which normally writes only untracked files.
     if has_reason and step.reach is WriteExtent.UNTRACKED:
         return Expectation.POSSIBLE
     return Expectation.NONE

@@ -41,6 +41,7 @@ def is_added_to_own_code(change: LineEdit, row: int, added: Texts) -> bool:
     if not (is_item or is_link):
         return False
     authorship = _authorship_of(change)
+    # ``wholly_own`` has the tokens of the statements, brackets and strings that the writer has begun.
     own_tokens = {token for token in authorship.wholly_own if token.row < row}
 
     # The writer must have begun the chain. Two agents may each add links to a chain that is already committed.
@@ -51,6 +52,7 @@ def is_added_to_own_code(change: LineEdit, row: int, added: Texts) -> bool:
     line_start = next((token for token in authorship.tokens if token.row == opening_row), None)
     if line_start in own_tokens:
         return True
+    # A pair of brackets is one token, and only such a token has ``items``.
     brackets = [token for token in own_tokens if token.items]
     is_in_own_brackets = any(bracket.closing_row is None or bracket.closing_row >= row for bracket in brackets)
     return is_item and is_in_own_brackets

@@ -34,6 +34,7 @@ def in_file(lines: Sequence[Line]) -> list[Removal]:
     removals = []
     row = head_row = 0
     for line in lines:
+        # ``removed_by`` is empty for a line that is in the file now, and ``added_by`` is empty for a line of HEAD.
         if line.removed_by:
             removals.append(Removal(row, head_row, line))
         else:
@@ -70,6 +71,7 @@ def with_anchors(
 def _at_start(run: Sequence[Removal], first: Line) -> list[Removal]:
     """Return the removals just above the block that belong to it: what its ``first`` line replaced, or decorators."""
     adjacent = list(takewhile(lambda removal: removal.line.text.strip(), reversed(run)))[::-1]
+    # The writer who removed the nearest line also added ``first``, so this is a replacement.
     if adjacent and overlap(adjacent[-1].line.removed_by, first.added_by):
         return adjacent
     if adjacent and adjacent[-1].line.text.lstrip().startswith(b"@"):
