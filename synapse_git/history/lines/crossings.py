@@ -31,6 +31,8 @@ def with_crossings(lines: Sequence[Line], touch_ups: Sequence[TouchUp]) -> list[
         block = list(group)
         touched_up = [line for line in block if id(line.touch_up) in new_touch_up_ids]
         for line in block:
+            # ``crossing`` is the touch-up repeated on this removed line, and ``crossing.after[0]`` is the resulting
+            # text.
             crossing = _crossing(line, touched_up) if line.removed_by else None
             if crossing is None:
                 result.append(line)
@@ -43,6 +45,7 @@ def with_crossings(lines: Sequence[Line], touch_ups: Sequence[TouchUp]) -> list[
                 # The new touch-up reverses an earlier one, so the crossing is no longer needed.
                 result[-1] = result[-1]._replace(removed_by=line.removed_by)
             elif line_order.overlap(line.added_by, crossing.by):
+                # The writer of the touch-up added this removed line too, so only its text needs updating.
                 result.append(line._replace(text=crossing.after[0]))
             else:
                 result.append(line)
@@ -55,6 +58,7 @@ def _crossing(removed: Line, touched_up: Sequence[Line]) -> TouchUp | None:
     Only the touch-ups of lines that its remover added are considered.
     """
     for line in touched_up:
+        # `overlap` is true if the two sets may have a writer in common.
         if line.touch_up and line_order.overlap(line.added_by, removed.removed_by):
             text = line_touch_ups.repeated_on(removed.text, line.touch_up)
             if text != removed.text:

@@ -129,6 +129,7 @@ class _Side:
             self._positions.append(RunPosition(run, len(texts)))
 
     def opening(self, start: int, length: int) -> tuple[bytes | None, ...]:
+        """Return the ``length`` keys with which a block at ``start`` would begin."""
         return tuple(self.keys[start : start + length])
 
     def take(self, start: int, length: int) -> list[RunPosition]:

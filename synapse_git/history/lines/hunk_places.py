@@ -24,6 +24,7 @@ def placed_hunks(live: Sequence[Line], texts: Sequence[bytes], writer: Writer) -
     """Return the hunks that turn the file into ``texts``, placed to disturb the fewest writers besides ``writer``."""
 
     def count_disturbed_writers(hunk: Hunk) -> int:
+        # Each ``added_by`` is a set of writers. It is `NOBODY`, the empty set, for a line of HEAD.
         adders = {line.added_by for line in live[hunk.start : hunk.end]}
         # An insertion disturbs a writer if it goes between two of that writer's lines.
         if 0 < hunk.start == hunk.end < len(live) and live[hunk.start - 1].added_by == live[hunk.start].added_by:

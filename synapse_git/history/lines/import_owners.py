@@ -95,6 +95,7 @@ def find(lines: Sequence[Line]) -> dict[Hashable, ChangedImport]:
     >>> {entry.alias: writer.name for entry, (writer,) in changed.changes.items()}
     {b'b': 'Ana', b'c': 'Ben'}
     """
+    # These are the intermediate versions, which are neither in HEAD nor in the file now.
     replaced = _read(lines, lambda line: bool(line.added_by and line.removed_by))
     changed = []
     for present in _read(lines, lambda line: not line.removed_by):
@@ -103,6 +104,7 @@ def find(lines: Sequence[Line]) -> dict[Hashable, ChangedImport]:
             changed.append(present)
     if not changed and not replaced:
         return {}
+    # A line that nobody added is a line of HEAD, so this puts HEAD's statements first.
     earlier = [*_read(lines, lambda line: not line.added_by), *replaced]
     versions = [_earlier_versions(lines, present, earlier) for present in changed]
     for last in reversed(replaced):
@@ -222,13 +224,15 @@ def _with_owners(lines: Sequence[Line], present: _Located, earlier: Sequence[_Lo
             in_head.update(version.statement.entries)
     own_lines = {index: lines[index] for index in sorted(indexes)}
     renames = _renames(own_lines.values())
+    # Give up unless the collected lines that are still in the file make up exactly this statement.
     if b"".join(line_owners.current(own_lines.values())) != present.statement.text:
         return None
     retracted = _retracted(own_lines, in_head, [*earlier, present])
     # Give up if one writer has removed another writer's words, unless those words belong to the retracted entries.
     if present.indexes and _lost_words(list(own_lines.values())) - words(b" ".join(entry.path for entry in retracted)):
         return None
-    # Give up if an uncommitted name was renamed, because that entry has two writers.
+    # Give up if an uncommitted name was renamed, because that entry has two writers. An entry's ``alias`` is the name
+    # that it gets in the file.
     if not {old for old, _ in renames} <= {entry.alias for entry in in_head}:
         return None
     renamers = {name: writers for swap, writers in renames.items() for name in swap}
@@ -240,6 +244,7 @@ def _with_owners(lines: Sequence[Line], present: _Located, earlier: Sequence[_Lo
     # An entry has no writer if the statement's module has changed, but the entry's own line has not.
     if not all(changes.values()):
         return None
+    # A deleted statement has no indexes. It matters only if one writer has removed another writer's entry.
     if not present.indexes and not retracted:
         return None
     versions = [old.statement for old in earlier]
@@ -273,6 +278,7 @@ def _retracted(
 def _renames(lines: Iterable[Line]) -> dict[tuple[bytes, bytes], Writers]:
     """Map each uncommitted rename in another writer's line, as (old name, new name), to the writers who made it."""
     renames: dict[tuple[bytes, bytes], Writers] = {}
+    # A "touch-up" records a rename or reformatting on a line that keeps its owner.
     for _, touch_up in line_owners.touch_ups(lines):
         if not touch_up.committed:
             renames.update(dict.fromkeys(touch_up.renames(), touch_up.by))
@@ -288,6 +294,7 @@ def _lines_with(entry: Imported, lines: Mapping[int, Line], versions: Sequence[_
         if entry in statement.entries:
             indexes.add(version_indexes[statement.row_of(entry) - statement.row])
     matching = [lines[index] for index in sorted(indexes)]
+    # HEAD's line comes first, and a line that is still in the file comes last.
     return sorted(matching, key=lambda line: (bool(line.added_by), not line.removed_by))
 
 
@@ -322,6 +329,7 @@ def _history(changed: ChangedImport, first: FirstChanges) -> list[Line] | None:
         text = _text_with_entries(changed.statement, entries, known)
         if text is None:
             return None
+        # A change without writers counts as committed, so its result becomes HEAD's version.
         history = _with_write(history, writers, text) if writers else line_owners.from_head(line_matching.split(text))
     # A comment or the layout may still differ from the present text. Attribute that to whoever wrote the statement
     # last.

@@ -37,12 +37,14 @@ def find(leaving: Mapping[int, Correctable], arriving: Mapping[int, bytes], arou
         arriving: the lines that the hunk adds, by index.
         around: the agents who wrote the lines on both sides of the hunk, from `enclosing_agents`.
     """
+    # The hunk adds lines in the middle of an agent's code, so all of the hunk corrects that agent.
     if around and arriving:
         return Corrections(dict.fromkeys(leaving, around), dict.fromkeys(arriving, around))
     removed = {index: _agents_of(line) for index, line in leaving.items()}
     replaced = [_agents_of(line) for line in leaving.values() if is_significant(line.text)]
     if not any(replaced):
         return Corrections(removed, {})
+    # All replaced lines with words are the same agent's.
     if all(line_order.overlap(agents, replaced[0]) for agents in replaced):
         return Corrections(removed, dict.fromkeys(_replacement(leaving, arriving), replaced[0]))
     # The hunk replaces an agent's lines together with other lines. A new line then counts as a correction only if it is
@@ -100,6 +102,8 @@ def _agents_of(line: Correctable) -> Writers:
     """Return the agents whose commit would include this line."""
     agents = set(line.corrects)
     for writer in line.added_by:
+        # Leave out the user, who has no ``agents``, and lines that a merge or rebase wrote. Also leave out an
+        # "uncertain" writer, who may be any of several sessions or may be the user.
         if writer.agents and writer.how != "git" and not writer.is_uncertain:
             agents.add(writer)
     return frozenset(agents)

@@ -24,6 +24,7 @@ _WORD_CHARACTER = re.compile(rb"[0-9A-Za-z\x00\x80-\xff]")
 _STRING = re.compile(rb"""(?<!\w)[bBfFrRuU]{0,2}(?:"((?:\\.|[^"\\\n])*)"|'((?:\\.|[^'\\\n])*)'|`([^`\n]*)`)""")
 _WORD = re.compile(rb"[0-9A-Za-z_\x80-\xff]+")
 
+# The keywords that declare a variable. Replacing one with another leaves a line recognisable.
 DECLARATIONS = frozenset({b"var", b"let", b"const", b"val"})
 
 
@@ -31,6 +32,7 @@ DECLARATIONS = frozenset({b"var", b"let", b"const", b"val"})
 _MIN_SIMILARITY = 0.6
 # The least share of pairs of adjacent letters that a line and its edited version have in common, for `edited_pairs`.
 _MIN_LIKENESS = 0.4
+# Only this many bytes at the start of a line are compared for similarity.
 _COMPARED_BYTES = 200
 # Limits on the steps that take quadratic time, for one hunk.
 _MAX_COMPARISONS = 2000
@@ -164,6 +166,7 @@ def _pairs_in(runs: Iterable[tuple[int, int, int]]) -> Iterator[tuple[int, int]]
 def _equal_runs(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[int, int, int]]:
     """Yield each run of unchanged lines, as its start in ``old``, its start in ``new``, and its length."""
     at_old = at_new = 0
+    # Give a line without an ending a marked one. It then stays a line of its own when `hunks` joins the lines.
     ended = [[line if line.endswith(b"\n") else line + b"\0\n" for line in side] for side in (old, new)]
     for hunk in (*hunks(*ended), Hunk(len(old), len(old), [])):
         yield at_old, at_new, hunk.start - at_old

@@ -33,6 +33,8 @@ def find_originals(block: Sequence[Line]) -> dict[int, bytes]:
         added = [index for index, line in enumerate(block) if line.added_by == writers]
         texts = [block[index].text for index in added]
         renames = line_touch_ups.repeated_swaps(zip(originals, texts, strict=False))
+        # Pair the lines that differ only in names and layout. Accept every swap here, since `_is_refactoring` judges
+        # them.
         for old, new in line_touch_ups.pairs(originals, texts, lambda _: True) if originals else ():
             if _is_refactoring(originals[old], texts[new], renames):
                 originals_by_index[added[new]] = originals[old]
@@ -55,6 +57,7 @@ def free_to_replace(lines: Sequence[Line], new: Sequence[bytes]) -> set[bytes]:
         names = line_touch_ups.names_in(b" ".join(hunk.new))
         for text in filter(originals.__contains__, live[hunk.start : hunk.end]):
             swaps = line_touch_ups.swaps(originals[text], text) or ()
+            # A keyword swap only changes the keyword of a declaration, such as `var` to `const`.
             if all(swap in repeated or swap.new in names or line_touch_ups.is_keyword_swap(swap) for swap in swaps):
                 free.add(text)
     return free
@@ -71,6 +74,7 @@ def replaced(lines: Sequence[Line]) -> Iterator[int]:
         )
         if not replaced_head_then_was_removed:
             continue
+        # A "crossing" was never in the file. It only shows a rename or reformatting applied to HEAD's line.
         needs_no_replacement = line.is_crossing or is_reformatted(original, line)
         if not (needs_no_replacement or find_originals([original, line])):
             continue
