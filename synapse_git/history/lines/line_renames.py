@@ -36,12 +36,16 @@ def separated(lines: Sequence[Line], is_separate: IsSeparate) -> list[Line]:
     result: list[Line] = []
     next_index = 0
     for index, line in enumerate(lines):
+        # Skip a line that an earlier group has covered, has no touch-up, or is no longer in the file.
         if index < next_index or line.touch_up is None or line.removed_by:
             continue
+        # A touch-up is stored with the first of its resulting lines, and ``after`` has the texts of all of them.
         group = lines[index : index + len(line.touch_up.after)]
         if reads_as(group, line.touch_up.after):
             result += [*lines[next_index:index], *_separated_group(group, line.touch_up, is_separate)]
             next_index = index + len(group)
+    # The newly made lines that are marked as removed are the originals. The renamer removed them, and the editor had
+    # added them.
     renamers_and_editors = {
         (line.removed_by, line.added_by) for line in set(result).difference(lines) if line.removed_by
     }
@@ -67,6 +71,7 @@ def _separated_group(group: Sequence[Line], touch_up: TouchUp, is_separate: IsSe
         # earlier text has the old name.
         return group
     texts = _with_ending_of(group[-1].text, touch_up)
+    # Rebuild the lines as they were before this touch-up, each with the touch-up that it had then.
     earlier = [group[0]._replace(text=text, touch_up=old) for text, old in zip(texts, touch_up.earlier, strict=True)]
     earlier = separated(earlier, is_separate)
     renamers = next((line.removed_by for line in earlier if line.removed_by), None)

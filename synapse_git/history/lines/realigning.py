@@ -47,6 +47,8 @@ def diffed_against(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
     """
     live = [line for line in lines if not line.removed_by]
     removers = {line.text: line.removed_by for line in lines if line.removed_by}
+    # ``bounds[n + 1]`` is the index in ``lines`` of live line ``n``. The slice below also takes the dead lines on both
+    # sides of a hunk.
     bounds = live_bounds(lines)
     result: list[Line] = []
     at_head = at_live = 0
@@ -125,6 +127,7 @@ def realigned(lines: list[Line]) -> Written:
     # Search for such lines first. That is cheap, and spares most writes a second diff.
     doubled = _doubled_texts(lines)
     fresh = {line.text for line in lines if FRESH in (line.added_by, line.removed_by)} if doubled else set()
+    # A text is "significant" if it has a letter or digit, unlike a blank line or a lone bracket.
     if not any(map(is_significant, doubled & fresh)):
         return Written(lines, [])
     aligned = diffed_against(lines, [line.text for line in lines if not line.added_by])
@@ -162,8 +165,8 @@ def _misplaces_changes(lines: Sequence[Line], aligned: Sequence[Line], gained: C
 def _undone_by_cancelling(cancelled: Sequence[Line]) -> list[Undone]:
     """Report the changes that the new diff has ``cancelled`` as undone, except those of the last write itself."""
     added = (line for line in cancelled if line.added_by and not line.added_by & FRESH)
-    back = ((line.removed_by, line.text) for line in cancelled if line.removed_by - FRESH)
-    return undone_by_owners(added, back)
+    restored = ((line.removed_by, line.text) for line in cancelled if line.removed_by - FRESH)
+    return undone_by_owners(added, restored)
 
 
 def _count_strays(lines: Sequence[Line]) -> int:

@@ -36,6 +36,8 @@ def pair_staying(segments: Sequence[Segment], writer: Writer) -> None:
             if segment.old[at_old].added_by:
                 segment.take_over(at_new, segment, at_old, writer)
             else:
+                # A line that nobody added is HEAD's, and has no owners to keep. Mark its new version, so that it is not
+                # paired with an uncommitted line.
                 segment.of_head.add(at_new)
 
 
@@ -56,6 +58,7 @@ def follow_blocks(segments: Sequence[Segment], writer: Writer) -> None:
         if not source.old[at_old].added_by:
             target.of_head.add(at_new)
             target.has_moved_code |= source is not target
+        # The pairing ignores whitespace, even inside strings. A line whose string has changed was not merely moved.
         elif line_matching.strings(source.old[at_old].text) == line_matching.strings(target.new[at_new]):
             target.take_over(at_new, source, at_old, writer)
 
@@ -94,6 +97,7 @@ def follow_redeclarations(segments: Sequence[Segment], writer: Writer) -> None:
             for at, text in texts:
                 if keyword := _DECLARATION.match(text):
                     sides[line_matching.canonical(text[keyword.end() :])][side].append((segment, at))
+    # Each pair is the leaving and the arriving declarations with one text. The pattern needs exactly one of each.
     for pair in sides.values():
         match pair:
             case [(source, at)], [(target, index)] if is_foreign(source.old[at], writer):

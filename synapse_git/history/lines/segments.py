@@ -112,6 +112,7 @@ class Segment:
         if (last := old[0].touch_up) and (last.before, last.after) == (after, before):
             self._touch_ups.update(zip(indexes, last.earlier, strict=True))
             return
+        # The old lines have the same owners, and the new lines are adjacent.
         is_one_piece = len({line.added_by for line in old}) == 1 and indexes[-1] - indexes[0] < len(indexes)
         if is_one_piece and is_foreign(old[0], writer) and _open_parentheses(before) == _open_parentheses(after):
             earlier = tuple(line.touch_up for line in old)
@@ -264,6 +265,7 @@ class Segment:
 
     def follow_imports(self, writer: Writer) -> None:
         """Mark an import that gains names as edited, however much its text changes."""
+        # Skip the result of a merge or rebase, and a "doubtful" write, which may be either the agent's or the user's.
         if not self.foreign(writer) or writer.how == "git" or writer.is_doubtful:
             return
         leaving, arriving = list(self.leaving), list(self.arriving)
@@ -292,6 +294,7 @@ class Segment:
             line_matching.similar_pairs([self.old[at].text for at in leaving], [self.new[a] for a in arriving])
         )
         for at_old, at_new in pairs:
+            # If the writer is too uncertain to take the line over, the edited line keeps its owners.
             if not _may_take_over(self.old[leaving[at_old]], writer):
                 self.inherit(arriving[at_new], self.old[leaving[at_old]].added_by)
                 self._corrections.added[arriving[at_new]] = self.old[leaving[at_old]].corrects
@@ -312,6 +315,8 @@ class Segment:
             line = self.old[index]
             if not index or index - 1 in revived or not is_reformatted(self.old[index - 1], line):
                 continue
+            # ``candidates`` has the names of all who may be the writer, so this asks whether the line is somebody
+            # else's.
             if all(owner.candidates != writer.candidates for owner in line.added_by):
                 self._edited.add(index)
 
@@ -386,9 +391,11 @@ class Segment:
         """Return the lines that replace ``old`` in the file's list: the added ones, and those on record as removed."""
         result: list[Line] = []
         at_old = at_new = 0
+        # The lines that come back split the hunk into stretches. The extra pair ends the last stretch.
         for new_end, old_end in (*self._revived.items(), (len(self.new), len(self.old))):
             below = self.old[old_end] if old_end < len(self.old) else self._below
             old, new = range(at_old, old_end), range(at_new, new_end)
+            # Each cut says how far to copy the old lines and then the new ones, so that an edit follows its original.
             cuts = line_order.cuts(self.old[at_old:old_end], self.new[at_new:new_end], below, frozenset({writer}))
             for (old_done, new_done), (old_cut, new_cut) in pairwise([(0, 0), *cuts]):
                 result += filter(None, (self._removed(index, writer) for index in old[old_done:old_cut]))
@@ -537,5 +544,6 @@ def _without_final_newline_change(old: Sequence[Line], new: Sequence[bytes]) -> 
         is_replaced = original.removed_by and not original.added_by and line.added_by and not line.removed_by
         differs_in_end = original.text.endswith(b"\n") != line.text.endswith(b"\n")
         if is_replaced and differs_in_end and without_end(original.text) == without_end(line.text):
+            # Drop the changed line. HEAD's line stays marked as removed only if the write brings its text back.
             return [*old[:index], original if original.text in new else Line(original.text), *old[index + 2 :]]
     return old

@@ -43,7 +43,7 @@ class Authorship:
         for is_equal, old, new in compared(texts_of(before), texts_of(after)):
             if is_equal and not _is_chance(before, old):
                 self._inherited.update(after[new])
-            elif after and not after[new]:
+            elif after and not after[new]:  # tokens were removed, and none took their place
                 self._removals.append((after[max(new.start - 1, 0)].row, _sign_of_return(before[old])))
 
         for item in (item for token in after for item in token.items):
@@ -106,6 +106,7 @@ class CodeAuthorship(Authorship):
 
     def _add_brackets(self, tokens: Sequence[Token], committed: set[Token]) -> None:
         for previous, token in zip([None, *tokens], tokens, strict=False):
+            # Only a pair of brackets has ``items``.
             if not token.items or token in self.wholly_own:
                 continue
             # The parentheses of a new call may have been paired with those of the call that it replaces.

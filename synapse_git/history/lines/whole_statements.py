@@ -27,6 +27,7 @@ def kept_together(lines: Sequence[Line]) -> list[Line]:
 
 def _end_of_wrap(lines: Sequence[Line], start: int) -> int:
     """If the pieces of a wrapped line begin at ``start``, return the index after the last piece. Otherwise return 0."""
+    # A "touch-up" records a reformatting. It is stored with the first piece, and ``after`` has the texts of all pieces.
     touch_up = lines[start].touch_up
     if not touch_up or not touch_up.wraps or lines[start].removed_by:
         return 0

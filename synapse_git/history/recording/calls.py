@@ -115,12 +115,15 @@ class Calls:
         has_distant_calls = not all(map(worktree.is_in, scopes))
         # `is_destructive` reads the file's last copy. Skip that unless a call in another worktree makes it necessary.
         destructive = has_distant_calls and is_destructive(reading, self._store.blobs)
+        # ``reading.base`` is HEAD's version of the file, and ``reading.old`` is its last recorded state.
         tracked, at = reading.base is not None, reading.changed_at
         owners = reading.old.ownership.owners if reading.old else NOBODY
         has_non_guessed_owner = not all(owner.is_probable for owner in owners)
+        # A ``mode`` of 0 means that the file is missing.
         if scopes and has_non_guessed_owner and reading.mode and not tracked:
             # A file that is new in the index, as after `git mv`, counts as tracked too.
             tracked = reading.path in tree.added()
+        # The file looks unchanged since it was recorded, and only HEAD's version of it is new.
         has_new_base = reading.old is not None and reading.old.base != reading.base_key
         is_only_committed = has_new_base and reading.looks_same
         # "Spans" are the periods in which our own commands wrote files, and are compared with the file's timestamp.
@@ -145,6 +148,7 @@ class Calls:
             manifests=lock_manifests.find(self._store, tree, reading.path) if scopes and not reading.ignored else (),
         )
         inquiry = Inquiry(changed, calls, jobs, partial(self._writes.earlier, changed))
+        # A recovery or an undo announces each content before it writes it.
         restores = pending_recoveries.is_announced(self._store, full_path, reading)
 
         def cause_for(finding: Attribution) -> Cause:
@@ -156,6 +160,7 @@ class Calls:
             if not is_only_committed and not inquiry.may_be_a_reset_or_pop(finding):
                 self._writes.note(changed, finding)
             cause = cause_for(finding)
+            # If no call or job made the change, an agent's other hooks may have.
             if cause.writer.agents or restores:
                 return cause
             return hook_windows.cause_of(changed, list(self._hook_windows))
@@ -163,6 +168,8 @@ class Calls:
         def divide(old: Sequence[bytes], new: Sequence[bytes]) -> list[Share]:
             return [Share(note_and_get_cause(finding), texts) for finding, texts in inquiry.shares(old, new)]
 
+        # The changed lines can tell more. Return a first answer, with a function that the recorder calls once it has
+        # the old and the new lines.
         if inquiry.needs_text and not restores:
             return cause_for(inquiry.whole())._replace(divide=divide)
         overwrites = restores and not pending_recoveries.reverses_a_loss(self._store, full_path)
@@ -253,6 +260,7 @@ class Calls:
             if file_writers.confirms(call, writer):
                 confirmed = confirmed | {call.agent}
             result = file_writers.revised_writer(writer, call, others, confirmed)
+            # ``seen`` is the time of the change while the writer is still provisional, and 0 afterwards.
             if result.seen and confirmed:
                 self._confirmed[result.seen] = confirmed
             return result

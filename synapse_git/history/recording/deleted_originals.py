@@ -32,10 +32,13 @@ class Renames:
 
         Several deleted files are read, since a file may also have been split or joined.
         """
+        # ``base`` is the mode and blob id of HEAD's version, separated by a space. It is '' for a new file.
         if state.base or state.ignored:
             return set()
         states = self._store.files(self._worktree, FileSet.WITHOUT_BLOB_NOT_IGNORED)
+        # A recorded mode of 0 means that the file is missing.
         deleted = [old for old, recorded in states.items() if recorded.base and not recorded.copy.mode]
+        # Put the files of the same name first.
         deleted.sort(key=lambda old: os.path.basename(old) != os.path.basename(path))
         bases = (states[old].base.partition(" ") for old in deleted[:_MAX_CANDIDATES])
         blobs = [blob for mode, _, blob in bases if stat.S_ISREG(int(mode, 8))]
