@@ -86,6 +86,7 @@ class ItemMatcher:
             if old.text != new.text:
                 return False
             return texts_of(code_items.tokens(old.items)) == texts_of(code_items.tokens(new.items))
+        # Equal texts may still be brackets with different contents, so compare the items inside.
         if old.text == new.text:
             return not self.corrected_rows(old.items, new.items, depth + 1)
         return self._may_replace([old], [new]) or _is_longer_list(old.text, new.text)

@@ -254,10 +254,10 @@ def _insertion_point(old: Sequence[Marked], below: Marked | None, writers: Write
     ``old``, and the earlier versions of ``below``.
     """
     end = _start_of_earlier_versions(old, below)
-    removed_now = [index for index in range(end) if not old[index].removed_by]
+    being_replaced = [index for index in range(end) if not old[index].removed_by]
     removed_earlier = [index for index in range(end) if overlap(old[index].removed_by, writers)]
-    if removed_now:
-        point = removed_now[-1] + 1
+    if being_replaced:
+        point = being_replaced[-1] + 1
     elif removed_earlier:
         point = removed_earlier[-1] + 1
     elif below and below.added_by:

@@ -73,6 +73,7 @@ def rebase(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
 
 def _rebase_by_writers(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line] | None:
     """Return the list after a commit of exactly some writers' changes, or None if no writers' changes give ``head``."""
+    # These are the lines in which one writer only reformatted or renamed something, and that another writer replaced.
     refactored_indexes = list(line_refactorings.replaced(lines))
     for committed in _candidate_groups(lines, head):
         # Say Ana has only renamed something in a line of HEAD, and Ben has replaced her version. A commit of Ben's
@@ -82,6 +83,7 @@ def _rebase_by_writers(lines: Sequence[Line], head: Sequence[bytes]) -> list[Lin
             replaced_by = lines[index].removed_by
             if replaced_by & committed:
                 adjusted[index - 1] = lines[index - 1]._replace(removed_by=replaced_by)
+        # `with_only` gives the old HEAD's version with only these writers' changes applied.
         if line_owners.with_only(adjusted, committed.__contains__) != head:
             continue
         result = _after_commit(adjusted, committed)
@@ -170,6 +172,8 @@ def _split_shared_lines(
             return touch_up in layouts
         return any(_is_uncommitted_rename(step, new_in_head) for step in touch_up.with_earlier())
 
+    # First turn the touch-ups that the commit left out into replacements. Then reorder the changes of each import
+    # statement, so that the committed names come first.
     return import_owners.reorder_through(line_renames.separated(lines, is_left_out), head, is_head=True)
 
 

@@ -67,6 +67,7 @@ def read(texts: Texts) -> list[Token]:
             previous = b""
             for chunk in without_plurals.split():
                 word = chunk.lstrip(b"\"'(").rstrip(b"\"').,:;")
+                # Skip the signs that begin or end a comment.
                 if word.strip(b"#/*"):
                     negation = b"!" if previous.lower() in _NEGATIONS else b""
                     words.append(Token(mark + word + negation, row))
