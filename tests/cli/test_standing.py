@@ -74,7 +74,7 @@ def test_status_restores_an_overwritten_hook(repo: Path, box: Box, name: str) ->
     assert "# synapse-git hook" in hook.read_text() and _layers(box) == ["guard"]
 
 
-def test_claims_disappear_at_once_with_a_deleted_worktree(repo: Path, box: Box) -> None:
+def test_claims_disappear_at_once_with_a_deleted_linked_worktree(repo: Path, box: Box) -> None:
     box.done("git", "worktree", "add", "-q", "../side")
     box.done("synapse-git", "claim", "src", agent="ana", cwd=repo.parent / "side")
     shutil.rmtree(repo.parent / "side")
