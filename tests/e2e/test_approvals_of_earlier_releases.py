@@ -1,4 +1,7 @@
-"""After an upgrade, an approval or a question that 0.12.1 stored allows no more than the user was shown."""
+"""After an upgrade, an approval or a question that 0.12.1 stored is kept or asked again.
+
+It allows no more than the user was shown.
+"""
 
 import pytest
 

@@ -35,7 +35,7 @@ def test_undo_and_redo_of_a_turn_keep_the_users_line(box, repo):
 
 def test_the_watcher_reports_an_edit_of_a_claimed_file(box, repo):
     box.done("synapse-git", "claim", "src", agent="ana")
-    # A second holder is needed, because an only holder is assumed to have made the edit.
+    # A second holder is needed, because a sole holder is assumed to have made the edit.
     box.done("synapse-git", "claim", "docs", agent="ben")
     until(lambda: watching.is_live(box))
     box.write("src/a.py")

@@ -29,8 +29,8 @@ NAME = "one"
 TURN = "turn"
 _JSON = ("Content-Type", "application/json")
 _PATIENCE_S = 20.0
-# The hub reserves a name for a session that has disconnected. Within this shorter time, the name must still be
-# reserved.
+# The hub reserves a name for a session that has disconnected. This time is shorter than that reservation, so the name
+# must still be reserved within it.
 _SURELY_KEPT_S = 0.2
 
 

@@ -160,7 +160,7 @@ def test_a_call_waits_however_it_spells_its_base(project, base):
     assert (first.finish(), second.finish(), pushed(project)) == (0, 0, 2)
 
 
-def test_users_plain_commits_and_plain_test_runs_never_wait(project):
+def test_the_user_a_plain_commit_and_a_plain_test_run_never_wait(project):
     Call(writer(project), TEST_AND_COMMIT).until_testing()
     agent = writer(project)
     assert "Waiting" not in agent.run("synapse-git alone -- true && synapse-git commit -m plain").text
