@@ -86,7 +86,10 @@ def all_faults(tmp_path: Path) -> list[Fault]:
 
 
 def test_a_fault_at_any_write_or_sync_loses_nothing(tmp_path: Path) -> None:
-    """The hub answers 503 (outcome unknown), and later what is on disk. It grants within two seconds of a restart."""
+    """The hub first answers 503 (outcome unknown). A retry then gets the outcome that is on disk.
+
+    The hub grants again within two seconds of a restart.
+    """
     chosen = all_faults(tmp_path)
     assert len(chosen) > 150
     if not LONG:
