@@ -57,13 +57,18 @@ class Entries:
         self._others = others
 
     def change(self, draft: Draft, state: FileState | None) -> RecordedChange | None:
-        """Build the entry for one file. Return None if the file has neither changed nor got a postponed copy."""
+        """Build the entry for one file. Return None if the file has neither changed nor got a postponed copy.
+
+        ``state`` is the file's new record, or None if the file now equals HEAD's version.
+        """
         reading, old, cause = draft.reading, draft.reading.old, draft.cause
+        # ``old`` is the file's previous record. ``pending`` is set in a record whose content was not copied.
         copied_late = old is not None and bool(old.pending) and state is not None and not state.pending
         if not draft.changed and not copied_late:
             return None
         entry = Entry(
             at=self._time_of(cause),
+            # An entry that only adds a postponed copy gets one of the file's owners as its writer.
             writer=cause.writer if draft.changed or not state else min(state.ownership.owners),
             call=cause.call,
             reason=cause.reason,
@@ -119,6 +124,7 @@ class Entries:
         ``put_back`` is true if the file now has a content that it has had before.
         """
         reset = _is_reset(draft)
+        # An entry is a "removal" if the file was deleted, reset, put back to an earlier content or overwritten.
         removal = reset or put_back or draft.overwritten
         # Search the stash first, since the entry lists stashed changes whoever owns them.
         stash, (stashed, lost) = self._in_stash(draft)
@@ -139,7 +145,8 @@ class Entries:
     def _in_stash(self, draft: Draft) -> tuple[str, Divided]:
         """Return the id of the stash entry that has some undone changes ('' for none), and which ones it has."""
         hunks = draft.undone
-        # The user has asked for the rewind, so only other agents can lose something.
+        # A "rewind" is an agent's program restoring a file to a checkpoint, as `/rewind` does. The user has asked for
+        # it, so only agents can lose something.
         if draft.cause.reason == REWIND:
             hunks = [hunk for hunk in hunks if any(owner.agents for owner in hunk.owners)]
         if not self._survival:
@@ -154,6 +161,7 @@ class Entries:
         runs once nothing significant is left.
         """
         path, writer = draft.path, draft.cause.writer
+        # The worktree is gone. If the file was only a symlink to a file outside it, that file still exists.
         if not self._survival and self._others.is_outward_link(path, old):
             return []
         if _matters(lost) and self._others.has_a_twin(path, old, writer, draft.reading.changed_at):
@@ -173,6 +181,7 @@ def is_worth_keeping(draft: Draft, entry: Entry) -> bool:
     reading = draft.reading
     if reading.excluded:
         return False
+    # A nested repository is worth an entry only if something was lost.
     if GITLINK in (reading.mode, entry.before and entry.before.mode):
         return bool(entry.lost)
     # The agent's turn should list the database, even if there is no copy of it.
@@ -197,9 +206,11 @@ def _are_all_by(writer: Writer, hunks: list[Undone]) -> bool:
 
 def _with_earlier_owners(entry: Entry, draft: Draft, old: FileState) -> Entry:
     """Return ``entry`` with a record of who owned the lost lines."""
-    # Handle inherited lines first, since their owners decide who the victims are.
+    # Handle inherited lines first, since their owners decide who the victims are. ``unnamed`` means that the call does
+    # not name the file.
     if entry.lost and _is_reset(draft) and draft.cause.unnamed:
         entry = replace(entry, unnamed=True, lost=tuple(map(_as_before_inheriting, entry.lost)))
+    # The "victims" are the writers who have lost changes. ``runs`` has the owners of each line.
     if entry.victims and not entry.stash and old.ownership.runs:
         entry = replace(entry, ownership=old.ownership)
     return entry
@@ -222,6 +233,7 @@ def _as_before_inheriting(hunk: Undone) -> Undone:
 
 def _edits_persons_lines_away(draft: Draft) -> bool:
     """Return true if an edit tool has removed or replaced uncommitted lines that may be the user's."""
+    # ``exact`` marks an edit tool that quoted what it replaced, and ``restores`` an undo or a recovery.
     if not draft.cause.exact or draft.cause.restores:
         return False
     if draft.cuts_lfs_lines:
@@ -279,4 +291,5 @@ def _is_generated(draft: Draft) -> bool:
         return True
     is_program = stat.S_ISREG(reading.mode) and draft.new.texts is None and bool(reading.mode & stat.S_IXUSR)
     rebuilt = is_program and cause.writer.is_guess
+    # ``generates`` means that a run of tests wrote the file.
     return selection.is_generated(reading.path) or (cause.generates and bool(reading.mode)) or rebuilt

@@ -38,7 +38,9 @@ class Copier:
     def _state(self, draft: Draft) -> FileState:
         reading, writers = draft.reading, frozenset({draft.cause.writer})
         blob, stored = self._write_blobs(reading, changed=draft.changed)
+        # Give the lines of this write to its writer, and the lines that it brings back to their earlier owners.
         ownership = Ownership.of(file_owners.assign_fresh(draft.owned, writers, draft.returned))
+        # The file differs from HEAD, so it needs an owner even if no line has one.
         if not ownership.owners:
             ownership = replace(ownership, whole=writers)
         since = reading.old.since if reading.old else reading.changed_at
@@ -70,8 +72,10 @@ class Copier:
         The first blob is the file as it is on disk. The second is the content as Git would store it, if that differs.
         """
         blobs = self._store.blobs
+        # The settings forbid a copy, or the file is missing.
         if reading.excluded or not reading.mode:
             return "", ""
+        # The file was not read and has not changed, and its last record (``old``) has a copy. Reuse that.
         if reading.raw is None and not changed and reading.old and not reading.old.pending:
             return reading.old.copy.blob, reading.old.stored
         try:

@@ -17,6 +17,7 @@ from synapse_git.history.storage.store import Store, Stored
 def agents_with_work(store: Store, worktree: int) -> set[str]:
     """Return the agents that have uncommitted changes in the worktree."""
     states = store.files(worktree).values()
+    # The name '' stands for the user.
     return {name for state in states for name in names(state.ownership.owners) if name}
 
 
@@ -39,6 +40,7 @@ def stashed_lines(store: Store, entries: Iterable[Stored], change: Relabel) -> N
             entry = replace(stored.entry, stashed=hunks(stored.entry.stashed))
             if entry != stored.entry:
                 store.put_entry(stored.worktree, stored.path, entry, replaces=stored.id)
+                # `put_entry` computes the status anew, so restore it.
                 store.set_status([stored.id], stored.status)
 
 

@@ -33,16 +33,20 @@ def follow(drafts: Sequence[Draft]) -> None:
     _follow_committed(drafts)
     _follow_new_head(drafts)
     _follow_back(drafts)
+    # A mode of 0 means that there is no file. So these are the text files that neither HEAD nor the last record has.
     created = {draft.path: draft for draft in drafts if draft.new.texts and not (draft.reading.base or draft.old.mode)}
     by_blob = {draft.new.blob: draft for draft in created.values()}
     for source in drafts:
         state, writer = source.reading.old, source.cause.writer
+        # Only a recorded file that is now deleted can be the source, and not if an undo or a recovery deleted it.
         if not created or state is None or source.new.mode or source.cause.restores:
             continue
         lines = state.ownership.with_text(source.old.texts).lines
+        # If all changes in the file are the mover's own, there is nothing to carry over.
         if not lines or all(owner.overlaps(writer) for owner in state.ownership.owners):
             continue
         target = by_blob.pop(source.old.blob, None) or _most_similar(source, [*created.values()])
+        # The new file must be from the same agent or user, and must not be taken by another source already.
         if target is None or not target.cause.writer.has_same_actor(writer) or not created.pop(target.path, None):
             continue
         movers = frozenset({writer})
@@ -52,6 +56,7 @@ def follow(drafts: Sequence[Draft]) -> None:
         written = line_owners.write(line_owners.in_new_file(lines, movers, marks), writer, target.new.texts or ())
         target.owned = target.owned._replace(lines=written.lines)
         if not target.is_merge_result:
+            # Only other writers' changes that the new file lacks count as undone.
             source.undone = [hunk for hunk in written.undone if hunk.owners != movers]
 
 
@@ -68,6 +73,7 @@ def with_doubt_about_new_names(found: Sequence[tuple[Reading, Cause]]) -> list[t
     result = []
     for reading, cause in found:
         is_new = not (reading.base or reading.old or reading.ignored)
+        # A ``doubt`` names the command that was running, and says that the user may have made the change instead.
         if is_new and (cause.unnamed or cause.writer.how == "background"):
             writer = replace(cause.writer, doubt=cause.writer.doubt or cause.reason)
             cause = cause._replace(writer=writer, divide=None)
@@ -101,6 +107,8 @@ def _follow_committed(drafts: Sequence[Draft]) -> None:
     removals = []
     for draft in drafts:
         if (state := draft.reading.old) and state.base and not draft.reading.base:
+            # These are the removals on record for a deleted file. Leave out the deletion itself, which removes the
+            # pseudo-line `EXISTS`.
             removals += [hunk for hunk in state.ownership.removals if EXISTS not in hunk.removed]
     for draft in drafts if removals else ():
         if (state := draft.reading.old) and not state.base and draft.reading.base:

@@ -106,6 +106,7 @@ class MovedOwners:
             line = line._replace(added_by=_settled(writers), corrects=original.corrects)
         elif line.added_by == FRESH:
             line = line._replace(added_by=frozenset({self._drafts[path].cause.writer}))
+        # A "touch-up" records another writer's rename or reformatting of the line.
         if original.touch_up and line.text == original.text:
             line = line._replace(touch_up=original.touch_up)
         lines[index] = line
@@ -137,6 +138,7 @@ class MovedOwners:
             rows = [row for row, line in cut.items() if line.added_by == adders]
             removed = [index for index in file.in_head if overlap(file.lines[index].removed_by, adders)]
             old_texts = [file.lines[index].text for index in removed]
+            # ``first_text`` is the line as it was added, before anybody reformatted it or renamed something in it.
             new_texts = [cut[row].first_text for row in rows]
             pairs = equal_blocks.pair_lines([old_texts], [new_texts])
             if any(old_texts[old.row] != new_texts[new.row] for old, new in pairs.items()):
@@ -176,10 +178,12 @@ class MovedOwners:
         Return false if the removal was committed or undone meanwhile.
         """
         removed = removal.line
+        # The source has no lines with owners, for example because it is deleted. There is no record to update.
         if not source.lines:
             return True
         if removed.added_by:
             return source.delete_rewritten(removed.text, removed.removed_by)
+        # The removed line is from HEAD, and ``head_row`` is its index among HEAD's lines.
         if removal.head_row >= len(source.in_head):
             return False
         index = source.in_head[removal.head_row]

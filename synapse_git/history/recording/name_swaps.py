@@ -66,6 +66,7 @@ class RenamedNames:
         changes = []
         since = time.time() - _MAX_AGE_S
         for stored in self._store.recent_entries(self._worktree, after=since, among_last=_MAX_ENTRIES):
+            # ``undone`` is set in an entry that an undo made.
             if wanted(stored) and not (stored.entry.ignored or stored.entry.undone):
                 changes.append((self._before(stored.entry), self._content(stored.entry.after)))
         return changes
@@ -73,6 +74,8 @@ class RenamedNames:
     def _before(self, entry: Entry) -> bytes:
         if entry.before:
             return self._content(entry.before)
+        # The file equalled HEAD's version before. ``at_head`` has that version's mode and blob id, separated by a
+        # space.
         blob = (entry.at_head or "").partition(" ")[2]
         if not blob:
             return b""

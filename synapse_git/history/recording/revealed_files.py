@@ -21,6 +21,7 @@ def earlier_writer(recorder: Recorder, reading: Reading, synced_at: float) -> Wr
 
     The file must be older than ``synced_at``, the last time at which the checkout's changes were recorded.
     """
+    # A revealed file exists, but has neither an earlier record (``old``) nor a version in HEAD (``base``).
     if reading.old or reading.base or not reading.mode:
         return None
     tree, store = recorder.tree, recorder.store

@@ -29,6 +29,7 @@ def divided(reading: Reading, cause: Cause, blobs: Blobs, reader: CheckoutReader
     # A file that goes through a Git filter cannot be split. Record one change, with all the agents as probable writers.
     if earlier and is_filtered(reading):
         agents = tuple(filter(None, names(share.cause.writer for share in shares)))
+        # A ``doubt`` is a text that is set if the user may be the writer. `max` picks one that is not empty.
         doubt = max(share.cause.writer.doubt for share in shares)
         writer = Writer(agents, "probably", last.cause.writer.seen, doubt=doubt)
         return [(reading, last.cause._replace(writer=writer, exact=False))]
@@ -39,6 +40,7 @@ def _shares(reading: Reading, cause: Cause, blobs: Blobs, reader: CheckoutReader
     """Return each writer's share, or none unless the file is text and was text or missing before."""
     if cause.divide is None or reading.excluded or (new := content_of(reading.stored, reading.mode).texts) is None:
         return []
+    # Compare with the file's last record, or else with HEAD's version. A mode of 0 means that there was no file.
     if reading.old:
         old = recorded_content(reading.old, blobs).texts if reading.old.copy.mode else []
     else:

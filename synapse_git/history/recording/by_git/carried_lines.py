@@ -30,6 +30,7 @@ from synapse_git.history.storage.store import Status, Store, Stored
 from synapse_git.repo.git_objects import GitObjects
 
 _MAX_ARRIVALS = 10
+# A placeholder for a writer that is yet to be assigned.
 (_FRESH_WRITER,) = FRESH
 
 
@@ -65,6 +66,7 @@ def follow_person(store: Store, worktrees: Collection[int], paths: Collection[st
     for worktree in store.stashes_with_work():
         for stored in store.stashed_removals(worktree):
             entry = stored.entry
+            # Take only the user's stashes of these paths. Skip an entry that lost something, or that an undo made.
             if stored.path not in paths or entry.writer.agents or entry.lost or entry.undone:
                 continue
             if stash := read_commit(objects, entry.stash):
@@ -97,6 +99,8 @@ def follow(store: Store, departure: Stored, worktrees: Collection[int]) -> bool:
     If all of them have arrived in one worktree, clear the loss and return true.
     """
     entry = departure.entry
+    # There is nothing to follow if no line with words was lost, if the lines went into the stash, or if an undo made
+    # the entry.
     if not any(hunk.size for hunk in entry.lost) or entry.stashed or entry.undone:
         return False
     with store.transaction():
@@ -145,6 +149,7 @@ def _may_be_one_move(departure: Entry, arrival: Entry, changed_since: float) -> 
         # If a call creates a worktree and writes in it, those writes may be attributed to the user.
         is_same_moment = abs(departure.at - changed_since) < SAME_COMMAND_S
         return not arrival.writer.agents and arrival.is_from_head and is_same_moment
+    # "Victims" are the writers for whom the departure counts as a loss.
     if departure.victims:
         return abs(departure.at - arrival.at) < CARRIED_WITHIN_S
     # An agent may well write the same line in two worktrees, and later discard one copy. So its own lines count as
@@ -172,6 +177,7 @@ def _match(
     for arrival in arrivals:
         carrier = arrival.entry.writer
         owned = _as_fresh(ownership, carrier).with_text(content.texts)
+        # Split the lost changes into those that the carrier's lines contain, and those that are still missing.
         found, lost = divide(lost, *file_owners.fresh_change(owned, content))
         if not found:
             continue
@@ -196,6 +202,7 @@ def _mark_as_pop(store: Store, arrival: Stored, lines: Sequence[Line] | None) ->
     moved = replace(arrival.entry, moved="pop")
     first, *own_edits = git_moves.with_typed_part(store.blobs, moved, arrival.entry.writer, lines)
     store.put_entry(arrival.worktree, arrival.path, first, replaces=arrival.id)
+    # `put_entry` computes the status anew, so restore it.
     store.set_status([arrival.id], arrival.status)
     for entry in own_edits:
         store.put_entry(arrival.worktree, arrival.path, entry)

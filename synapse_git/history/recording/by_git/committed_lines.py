@@ -115,6 +115,7 @@ def _hunks(before: Sequence[Line], after: Sequence[Line]) -> Iterator[_Hunk]:
     for line in before:
         if still_uncommitted[line]:
             still_uncommitted[line] -= 1
+        # A line that was both added and removed since HEAD is in neither commit.
         elif bool(line.added_by) != bool(line.removed_by):
             committed.append(line)
     for owners, group in groupby(committed, lambda line: line.added_by or line.removed_by):

@@ -28,8 +28,10 @@ def mark(store: Store, worktree: int, drafts: Sequence[Draft]) -> None:
     states_before_commit = {}
     for draft in drafts:
         reading = draft.reading
+        # The file is the same, but HEAD's version (``base_key``) differs from the one in its last record (``old``).
         if not draft.changed and reading.old and reading.old.base != reading.base_key:
             states_before_commit[draft.path] = reading.old
+    # The name '' stands for the user.
     agents = {name for state in states_before_commit.values() for name in names(state.ownership.owners) if name}
     if not agents:
         return
@@ -37,6 +39,7 @@ def mark(store: Store, worktree: int, drafts: Sequence[Draft]) -> None:
     touched_up = [path for path, state in states.items() if _has_touch_ups(state)]
     if not touched_up:
         return
+    # Keep only the agents that have no uncommitted changes left.
     agents -= {name for state in states.values() for name in names(state.ownership.owners)}
     # Each agent with the names in the lines whose removal it has just committed. They are grouped by file extension,
     # since a committed README says nothing about the code.

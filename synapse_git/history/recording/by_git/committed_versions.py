@@ -38,6 +38,7 @@ def assign_removals(store: Store, worktree: int, git_dir: str, drafts: Iterable[
             if len({owner.name for removal in removals for owner in removal.owners}) == 1:
                 unowned = tuple(line_matching.fingerprint(line.text) for line in lines if line.removed_by == FRESH)
                 removals.append(Undone(removals[0].owners, removed=unowned))
+            # Passing `FRESH` as the writer leaves the lines that match no removal without a writer.
             draft.owned = draft.owned._replace(lines=line_owners.assign_fresh(lines, FRESH, removals))
 
 
@@ -46,6 +47,7 @@ def _removals(store: Store, worktree: int, path: str) -> list[Undone]:
     removals = []
     for stored in store.latest_entries_of(worktree, path, _MAX_ENTRIES):
         entry = stored.entry
+        # The file equalled HEAD's version before this write.
         if entry.before is None:
             break
         before = _lines(store, entry.before)

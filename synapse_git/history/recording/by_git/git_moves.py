@@ -45,8 +45,10 @@ class GitMoves:
         if not move:
             return [entry]
         moved = replace(entry, moved=move)
+        # A writer without agents is the user, whose change is not split.
         if not entry.writer.agents:
             return [moved]
+        # "Victims" are the writers who have lost changes. ``clean`` means that the file now equals HEAD's version.
         if not entry.victims and (committed := self._first_committed(draft, entry)):
             rest = Entry(entry.at, entry.writer, entry.call, entry.reason, entry.branch, after=entry.after)
             return [committed] if entry.clean else [committed, replace(rest, at_head=entry.at_head, moved=move)]
@@ -57,22 +59,29 @@ class GitMoves:
             return [replace(entry, discarded_by_move=is_reset)]
         if entry.clean:
             return [moved]
+        # If the change was credited to Git, ``before_credit`` has the writer and the lines from before that.
         writer, lines = draft.before_credit or (entry.writer, draft.typed_lines())
         return with_typed_part(self._blobs, moved, writer, lines)
 
     def _move(self, draft: Draft, entry: Entry) -> Move:
         """Return how Git has moved the file's lines, or '' if the change is no such move."""
+        # A "rewind" is an agent's program restoring a checkpoint, as `/rewind` does.
         if not draft.changed or entry.ignored or draft.cause.reason == REWIND:
             return ""
+        # ``popped`` means that stashed or lost lines are back. ``restores`` marks an undo or a recovery.
         if draft.popped and not (draft.cause.restores and entry.victims):
             return "pop"
         if draft.cause.restores:
             return ""
+        # ``exact`` marks an edit tool, which is never Git.
         if entry.stashed and not draft.cause.exact and self._is_new_stash(entry, draft.cause.began):
             return "stash"
         if not entry.writer.agents or draft.cause.exact:
             return ""
+        # The file had only the result of a merge or rebase, and equals HEAD's version again.
         is_aborted = entry.clean and entry.was_by_git
+        # ``rebased`` means that HEAD's version of the file has changed. "Other commits" are from a pull or a switch,
+        # rather than made here.
         if draft.before_credit or is_aborted or (entry.rebased and self._head_path.has_other_commits):
             return "head"
         if entry.clean and not entry.lost and self._was_left_in_a_commit(draft, entry):
@@ -104,7 +113,7 @@ class GitMoves:
         if stash is None or entry.before is None:
             return True
         # If the call wrote a version and stashed it at once, that version is recorded only after the stash entry was
-        # made. So also accept any stash entry from during the call.
+        # made. So also accept any stash entry from during the call. ``seen`` is a time at which the entry existed.
         return stash.seen >= entry.before.at or 0 < call_began <= stash.seen
 
     def _first_committed(self, draft: Draft, entry: Entry) -> Entry | None:

@@ -21,6 +21,7 @@ def give_back(store: Store, worktree: int, draft: Draft) -> None:
     The file must have been reset and restored during one tool call that does not name it.
     """
     cause, reading = draft.cause, draft.reading
+    # The file must have equalled HEAD's version (``base``) until now, and so have no record (``old``).
     if reading.old or not (reading.base and cause.unnamed and cause.began):
         return
     latest = store.latest_entries_of(worktree, draft.path, 1)
@@ -29,8 +30,10 @@ def give_back(store: Store, worktree: int, draft: Draft) -> None:
     reset = latest[0].entry
     is_during_call = reset.kind is EntryKind.EDIT and reset.at >= cause.began and not reset.rebased
     is_anothers = bool(reset.writer.agents) and set(reset.writer.agents).isdisjoint(cause.writer.agents)
+    # ``reset.unnamed`` means that the reset is on record as a loss by a command that did not name the file.
     if not (is_during_call and is_anothers) or reset.unnamed:
         return
+    # Count the lines that this write added and removed, and look among them for what the reset took out.
     added, removed = line_owners.fresh_change(draft.owned.lines or ())
     if back := divide(reset.lost, added, removed).found:
         # The remaining lines are what the other agent's command had written just before the hook hid them.

@@ -65,6 +65,7 @@ class HookFixes:
     def cause(self, reading: Reading, cause: Cause) -> Cause:
         """Credit the committed writer if the change is exactly an announced fix. Otherwise return ``cause``."""
         fix = self._fixes.get(reading.path)
+        # ``restores`` marks an undo or a recovery, and ``exact`` an edit tool. Their writers are known already.
         if not fix or fix.before == fix.after or reading.blob != fix.after or cause.restores or cause.exact:
             return cause
         recorded = reading.base.id if reading.base else ""
@@ -73,6 +74,7 @@ class HookFixes:
         # If the recorded version is not the one that the hook fixed, the change includes somebody else's edit as well.
         if recorded != fix.before:
             return cause
+        # The change is already attributed to one of the committed writers.
         if not cause.writer.is_uncertain and any(map(cause.writer.has_same_actor, fix.writers)):
             return cause
         return Cause(Writer(fix.writers[0].agents), reason="a pre-commit hook", by_hooks=True)
@@ -91,6 +93,7 @@ class HookFixes:
         fix, reading = self._fixes.get(draft.path), draft.reading
         if not (fix and reading.base and reading.old and draft.owned.lines):
             return
+        # ``reading.base`` is HEAD's version of the file, and ``reading.old.base`` is the one that was last recorded.
         is_just_committed = reading.base.id == fix.unmerged and reading.old.base != reading.base_key
         if not is_just_committed or reading.blob != fix.after:
             return

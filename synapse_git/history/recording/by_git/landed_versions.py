@@ -59,9 +59,11 @@ class LandedVersions:
         new = self._tree.objects.entry(journal.new, reading.path)
         if old == new or reading.base != old:
             return False
+        # ``journal.merged`` lists the files whose uncommitted edits were merged with the landed lines.
         for merged in journal.merged:
             if merged.path == reading.path:
                 return reading.raw == merged.after
+        # Any other file was written only if it had no uncommitted changes. It is now empty, or has the landed content.
         if reading.old:
             return False
         return not reading.size or (new is not None and has_content(new, reading.stored))
@@ -85,6 +87,7 @@ class LandedVersions:
         if not has_head_moved and lines.are_reverted(merged.after, reading.raw):
             # The landing was killed before it reached this file.
             return
+        # The content that the landing replaced is not on record yet.
         if reading.old is None or reading.old.copy.blob != blob_id(merged.before):
             replaced = self._version(reading, merged.before, journal.old, merged.edited_at)
             yield replaced, cause_of(replaced)

@@ -51,12 +51,14 @@ class MergeResult(NamedTuple):
 
         The result of the user's own ``cherry-pick -n`` or ``merge --squash`` stays the user's.
         """
+        # ``clean`` means that the file equals HEAD's version. A writer without agents is the user.
         if reading.clean or not (self.is_stopped or cause.writer.agents):
             return cause
         for result in (self.checkout.objects.entry(tree, reading.path) for tree in self.trees):
             is_deleted = not reading.mode and bool(reading.base)
             matches_result = has_content(result, reading.stored) if result else is_deleted
             if matches_result:
+                # Clear ``divide``, which would split the change among several writers.
                 return cause._replace(writer=replace(cause.writer, how="git"), divide=None)
         return cause
 
