@@ -7,7 +7,12 @@ If Git's result is known, it is recorded as a separate, earlier version (`MixedC
 lines are recognised by their text. If neither works, `MixedCalls.cause` marks the change as doubtful: it may be the
 agent's or somebody else's.
 
-A `Reading` is the current state of one file, and a `Cause` says who changed the file.
+A `Reading` is the current state of one file. Its ``mode`` is 0 if the file is missing, and it is ``clean`` if the file
+matches HEAD. Its ``base`` is HEAD's version. Its ``old`` is the file's last record, which exists only if the file had
+uncommitted changes. So ``old.base != reading.base_key`` means that HEAD's version has changed since that record.
+
+A `Cause` says who changed the file. Its ``began`` is the start of the tool call, or 0 if there was no call. Its
+``stashes`` are the ids of the stash entries that the call applies.
 """
 
 from __future__ import annotations
@@ -100,6 +105,7 @@ class MixedCalls:
             return None
         if merge := self._merge(cause):
             result = self._tree.objects.entry(merge, reading.path)
+            # ``how="git"`` marks the untouched result of a merge that this writer began.
             by_git = cause._replace(writer=replace(by_git.writer, how="git"))
         else:
             result = self._popped(reading, cause)
@@ -116,6 +122,7 @@ class MixedCalls:
         old, objects = reading.old, self._tree.objects
         if not (reading.clean and _may_stash_and_write(cause)) or old is None or old.base != reading.base_key:
             return None
+        # If the file is missing now, judge by its record. ``old.stored`` is set only if Git converts the content.
         is_plain = _is_plain(reading) if reading.mode else not old.stored
         dropped = self._stashes.dropped_since(cause.began)
         for entry, seen in self._stashes.recent():
@@ -209,6 +216,7 @@ class MixedCalls:
         if all(self._is_own(source, cause.writer) for source in mixed):
             return cause
         writer = replace(cause.writer, how="probably", doubt=MIXED_BY_GIT)
+        # Clear ``divide``, which would otherwise split the change among several writers by its lines.
         return cause._replace(writer=writer, divide=None, stashes=applied)
 
     def _is_own(self, entry: StashCommit, writer: Writer) -> bool:
@@ -231,6 +239,7 @@ class MixedCalls:
         return self._merges.get(cause.began, "")
 
     def _untraced_of(self, source: StashCommit) -> _Untraced:
+        """Return the changes of ``source`` that cannot be found word for word in their files."""
         if source.id not in self._untraced:
             untraced = self._untraced[source.id] = _Untraced()
             with suppress(git.GitFailed):  # a partial clone may lack a tree
@@ -274,13 +283,17 @@ class MixedCalls:
 
 def _may_stash_and_write(cause: Cause) -> bool:
     """Return true if the cause is a tool call that may have both stashed changes and written files."""
+    # ``exact`` marks an edit tool's replacement. A `TYPES` call cannot apply a stash entry, but may make one. An
+    # `UNKNOWN` call may do anything.
     return bool(cause.began) and not cause.exact and cause.kind in (CallKind.TYPES, CallKind.UNKNOWN)
 
 
 def _may_be_mixed(reading: Reading, cause: Cause) -> bool:
     """Return true if the call may have had Git bring lines into this file, and may also have written the file."""
+    # Leave out an undo or a recovery (``restores``), and a change that is already credited to Git.
     if not cause.began or cause.restores or cause.writer.how == "git" or reading.clean or reading.ignored:
         return False
+    # A `RESTORES` call applies a stash entry or recovers a file, and may also write.
     return cause.kind in (CallKind.RESTORES, CallKind.UNKNOWN)
 
 

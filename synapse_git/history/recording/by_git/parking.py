@@ -28,6 +28,7 @@ from synapse_git.repo import operations
 def note(store: Store, worktree: int, old_head: str, draft: Draft) -> None:
     """Remember the user's uncommitted lines if HEAD's version of their file has changed during an agent's call."""
     old, sessions = draft.reading.old, sessions_of(draft.cause.writer.agents)
+    # ``old`` is the file's last record. If ``old.base`` equals ``base_key``, HEAD's version has not changed since.
     if old is None or old.ignored or old.base == draft.reading.base_key or not sessions:
         return
     user_writers = {owner for owner in old.ownership.owners if YOU in owner.candidates and owner.how != "git"}
@@ -45,6 +46,8 @@ def give_back(store: Store, tree: WorkingTree, draft: Draft) -> None:
 
     Examples are ``git cherry-pick -n`` and ``git checkout COMMIT -- FILE``.
     """
+    # Go on only if the call has run Git and the new content is one of Git's objects. ``popped`` means that the lines
+    # have already been traced to a stash entry or a loss.
     if not draft.cause.from_git or draft.reading.clean or draft.popped:
         return
     session = sessions_of(draft.cause.writer.agents)[0]
@@ -55,6 +58,7 @@ def give_back(store: Store, tree: WorkingTree, draft: Draft) -> None:
     added, removed = line_owners.fresh_change(draft.owned.lines or ())
     hunks = dict.fromkeys(hunk for parked in records for hunk in parked.hunks)
     if returned_hunks := divide(hunks, added, removed).found:
+        # The new lines that match a hunk in ``returned`` go to that hunk's owners.
         draft.returned += returned_hunks
         draft.unparked = True
 
@@ -73,6 +77,8 @@ def give_back_edited(store: Store, draft: Draft) -> None:
     for parked in parked_lines.of_file(store, sessions_of(writer.agents)[0], draft.path):
         owned = file_owners.assign_fresh(draft.owned, frozenset({writer}), draft.returned)
         content = store.blobs.get(parked.copy.blob) or b""
+        # ``raw`` is the content on disk, and ``stored`` is what Git would store. Follow Git's conversion of line
+        # endings.
         if draft.reading.raw != draft.reading.stored:
             content = content.replace(b"\r\n", b"\n")
         lines = owned.lines or []
@@ -94,13 +100,15 @@ def _with_originals(lines: Sequence[Line], hunk: Undone, parked_texts: Sequence[
     """
     missing = set(hunk.added).difference(fingerprint(line.text) for line in lines)
     originals = [text for text in parked_texts if fingerprint(text) in missing]
-    rows = [row for row, line in enumerate(lines) if _includes_an_agent(line.added_by) and not line.removed_by]
-    pairs = line_matching.similar_pairs(originals, [lines[row].text for row in rows])
-    original_at = {rows[edit]: originals[original] for original, edit in pairs}
+    positions = [
+        position for position, line in enumerate(lines) if _includes_an_agent(line.added_by) and not line.removed_by
+    ]
+    pairs = line_matching.similar_pairs(originals, [lines[position].text for position in positions])
+    original_at = {positions[edit]: originals[original] for original, edit in pairs}
     result = []
-    for row, line in enumerate(lines):
-        if row in original_at:
-            result.append(Line(original_at[row], hunk.owners, line.added_by))
+    for position, line in enumerate(lines):
+        if position in original_at:
+            result.append(Line(original_at[position], hunk.owners, line.added_by))
         result.append(line)
     return result
 
@@ -120,4 +128,5 @@ def _with_removers(lines: Sequence[Line], hunks: Sequence[Undone]) -> list[Line]
 
 
 def _includes_an_agent(owners: Writers) -> bool:
+    # ``how == "git"`` marks the untouched result of a merge or rebase, which the agent has only begun.
     return any(owner.agents and owner.how != "git" for owner in owners)

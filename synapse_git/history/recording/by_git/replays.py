@@ -46,11 +46,13 @@ class Replays:
         for path in paths if tip else ():
             state = self._store.file(self._worktree, path)
             if state and all(owner.how == "git" for owner in state.ownership.owners):
+                # Deleting the record marks the file as matching HEAD.
                 self._store.put_file(self._worktree, path, None)
         return tip
 
     def _tip_before_reset(self) -> str:
         """Return the commit at which the latest rebase finished, if the next move of HEAD was a reset. Else ''."""
+        # The log is newest first, so ``later`` is the move of HEAD that followed ``move``.
         for later, move in pairwise(refs.head_log(self._tree.git_dir, _MAX_MOVES)):
             if "(finish):" in later.message or "(abort):" in later.message:
                 break

@@ -4,7 +4,8 @@ After ``git reset HEAD~ && git mv a.py b.py``, the recorder sees only the end re
 So the commit's version of each such file is recorded first. Its lines then get their earlier writers back, and only the
 remaining difference counts as the call's work.
 
-Start at `ResetFiles.versions`.
+Start at `ResetFiles.versions`. In a `Reading`, ``base`` is HEAD's version, ``stored`` is the content as Git would store
+it, and ``mode`` is 0 if the file is missing. `Cause.began` is the start of the tool call, or 0 if there was no call.
 """
 
 from __future__ import annotations
@@ -50,18 +51,19 @@ class ResetFiles:
         """
         if not self._written:
             return
-        first, call = self._written[0]
-        for commit in self._head_path.reset_commits(call.began):
+        first_reading, first_cause = self._written[0]
+        for commit in self._head_path.reset_commits(first_cause.began):
             for path in self._changed_paths(commit):
                 if is_recorded(path):
                     continue
                 base = self._tree.objects.entry(self._head, path)
+                # HEAD has the file and the pass found no change in it, so the reset has left nothing there.
                 if base and path not in self._found:
                     continue
                 # If the commit had added the file and the call has moved it away, neither HEAD nor the disk has this
                 # path. The pass then has no reading of it, so use one that says the file is missing.
-                missing = Reading(path, None, None, first.changed_at, clean=True)
-                reading, cause = self._found.get(path, (missing, call))
+                missing = Reading(path, None, None, first_reading.changed_at, clean=True)
+                reading, cause = self._found.get(path, (missing, first_cause))
                 if cause.began and (version := self._version(reading, self._tree.objects.entry(commit, path))):
                     yield (reading, cause), (version, cause._replace(kind=CallKind.ONLY_GIT, quoted=False))
 

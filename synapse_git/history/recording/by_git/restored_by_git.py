@@ -6,6 +6,10 @@ Such lines keep their earlier writer. If that writer is unknown, they belong to 
 A `Draft` is a change of one file that is about to be recorded. Its "fresh" lines have just changed, and have no owner
 yet. Appending a hunk (an `Undone`) to ``draft.returned`` gives the matching fresh lines to that hunk's owners. Lines
 are compared by "fingerprint": their text without what a formatter changes.
+
+In ``draft.reading``, ``base`` is HEAD's version, and ``mode`` is 0 if the file is missing. ``old`` is the file's last
+record, which exists only if the file had uncommitted changes. A writer without ``agents`` is the user. A writer with
+``how == "git"`` has only had Git write the lines, as in a merge.
 """
 
 from __future__ import annotations
@@ -70,11 +74,14 @@ class GitReturns:
         """
         if draft.reading.clean or draft.reading.ignored or draft.cause.writer.how == "git":
             return
+        # ``changed`` is false if only HEAD has moved, and the file is the same.
         if self._follow_reset(draft) or not draft.changed:
             return
         self._follow_stash(draft)
         if draft.cause.writer.agents:
             self._follow_new_base(draft)
+            # Lines have come back from a stash of the file under an earlier name, or from a commit in which the agent
+            # had put the user's lines.
             if draft.unstashed or draft.unparked:
                 _credit_git_for_others(draft)
             _keep_replacements_whole(draft)
@@ -85,6 +92,7 @@ class GitReturns:
         ``state`` is the file's new record, which has the changes that are still uncommitted.
         """
         reading = draft.reading
+        # HEAD's version has changed since the file's last record.
         if reading.old and reading.old.base != reading.base_key:
             before = reading.old.ownership.with_text(draft.old.texts)
             if draft.old.mode and not draft.new.mode:  # the commit has a deletion, and not the recorded lines
@@ -156,6 +164,8 @@ class GitReturns:
 
         That happens after ``git reset --soft``, or after an amend that drops changes from the commit.
         """
+        # The new content cannot come from a reset if an edit tool (``exact``), an undo or a recovery (``restores``)
+        # wrote it.
         may_be_reset = draft.changed and not (draft.cause.exact or draft.cause.restores)
         commits = self.head_path.reset_commits(draft.cause.began) if may_be_reset else []
         if self._old_head not in ("", self._head, *commits) and self._has_old_head:
@@ -274,6 +284,7 @@ class GitReturns:
         ``git pull --autostash`` is an example.
         """
         reading = draft.reading
+        # ``undone`` has the uncommitted changes that the write took out. If there are any, not all were carried over.
         if draft.undone or draft.owned.lines is None:
             return
         if reading.old:
@@ -326,6 +337,7 @@ class GitReturns:
         if not self._stashes.recent():
             return False
         if draft.cause.writer.agents:
+            # `TYPES` means that the call's command line cannot apply a stash entry.
             return draft.cause.kind is not CallKind.TYPES
         # Git restores untracked files from the stash without writing the index.
         is_new_file = not (draft.reading.base or draft.reading.old)
@@ -349,6 +361,7 @@ class GitReturns:
 
     def _give_to_maker(self, draft: Draft, stash: Stash, change: Undone, *, is_whole: bool) -> None:
         """Give the popped lines to their recorded owners, and the rest of ``change`` to the stash entry's maker."""
+        # If ``popped`` is set, `ReturnedLines` has already given the recorded lines back.
         if not draft.popped:
             draft.returned += self._as_recorded(draft, stash)
         maker = makers.of(self._store, "stash", stash.commit.id)
@@ -356,8 +369,11 @@ class GitReturns:
         owners = self._owners_now(frozenset({Writer((agent,))}), stash.seen, draft) if agent else _BY_USER
         draft.returned.append(_hunk(owners, Counter(change.added), Counter(change.removed), is_whole=False))
         if agent and draft.cause.writer.may_be(agent) and self._is_of_this_turn(stash, agent):
+            # The agent stashed these lines in this turn, before they were recorded. So they still count as its new
+            # work.
             draft.stashed_unseen.append(draft.returned[-1])
         if is_whole and draft.owned.whole and not any(map(_is_about_whole_file, draft.returned)):
+            # `EXISTS` is a pseudo-line. It also gives these owners the changes that have no lines, such as a new mode.
             draft.returned.append(Undone(owners, removed=(EXISTS,)))
         draft.popped = True
         _credit_git_for_others(draft)
@@ -476,11 +492,11 @@ def _contains(added: Counter[bytes], removed: Counter[bytes], change: Undone) ->
     >>> _contains(Counter([b"x=2"]), Counter([b"x=2"]), change)
     False
     """
-    lines, opposite_lines, side, opposite = change.added, change.removed, added, removed
-    if not any(map(is_significant, lines)):
-        lines, opposite_lines, side, opposite = change.removed, change.added, removed, added
-    net = side - (opposite - Counter(opposite_lines))
-    return all(net[text] for text in lines if is_significant(text))
+    required, opposite_in_change, written, opposite_written = change.added, change.removed, added, removed
+    if not any(map(is_significant, required)):
+        required, opposite_in_change, written, opposite_written = change.removed, change.added, removed, added
+    net = written - (opposite_written - Counter(opposite_in_change))
+    return all(net[text] for text in required if is_significant(text))
 
 
 def _is_about_whole_file(hunk: Undone) -> bool:

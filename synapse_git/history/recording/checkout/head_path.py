@@ -98,6 +98,8 @@ class HeadPath:
             if move.at < int(began):
                 break
             is_reset |= move.message.startswith("reset:") and move.commit != earlier.commit
+            # ``earlier`` is the move that put HEAD where it started: at ``old_head``, or where it was when the call
+            # began.
             is_start = earlier.commit == self._old_head or earlier.at < int(began)
             # A commit that the call made itself can have lines that were never recorded. So skip it, and list the
             # commit before it instead.
@@ -115,6 +117,7 @@ class HeadPath:
 
     @cached_property
     def _log(self) -> list[refs.LogEntry]:
+        """The recent moves, newest first."""
         return refs.head_log(self._git_dir, _MAX_MOVES)
 
     @cached_property

@@ -18,8 +18,11 @@ from synapse_git.repo.git_objects import GitObjects
 class LetterCase:
     """Resolves the spelling of paths in one checkout.
 
-    An instance caches directory listings, so use it for only one pass of the recorder. ``full`` and ``added`` are
-    `WorkingTree.full` and `WorkingTree.added`. Methods may raise `CheckoutError`.
+    An instance caches directory listings, so use it for only one pass of the recorder. Methods may raise
+    `CheckoutError`.
+
+    ``full`` makes a path absolute. ``added`` returns the files that the index has and HEAD lacks, and the directories
+    above them.
     """
 
     def __init__(

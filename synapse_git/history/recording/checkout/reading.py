@@ -150,6 +150,8 @@ class CheckoutReader:
         is_scan = ignored is not None
         unconverted = (reading.path for reading in readings if is_scan and _was_kept_raw(reading))
         to_convert = self._tree.to_convert_again(unconverted)
+        # A file in ``to_convert`` is read even if it is unchanged, because its Git filter may have failed to run when
+        # it was recorded.
         readings = [reading for reading in readings if reading.path in to_convert or not self._is_as_recorded(reading)]
         self._read_contents(readings)
         readings = [reading for reading in readings if not _is_unsettled_but_unchanged(reading)]
@@ -272,6 +274,8 @@ class CheckoutReader:
             return True
         if self._is_growing_log(reading, old):
             return True
+        # ``runs`` is None if the file has no owners by line, as for a binary. ``streak`` counts the copies made in
+        # quick succession.
         return reading.size > _SAMPLED_ABOVE_BYTES and old.ownership.runs is None and old.streak >= _SAMPLED_FROM_STREAK
 
     def _is_growing_log(self, reading: Reading, old: FileState) -> bool:
@@ -280,7 +284,8 @@ class CheckoutReader:
             return False
         if not _LOG_NAME.search(reading.path):
             return False
-        if old.pending:  # it is sampled already
+        # The log is sampled already.
+        if old.pending:
             return old.pending == "due"
         if reading.size == old.copy.size:
             return False
@@ -303,6 +308,8 @@ class CheckoutReader:
             too_many = ignored_files > _MAX_IGNORED_FILES or ignored_bytes > _MAX_IGNORED_BYTES
             pass_is_full = (is_counted and new_files >= _MAX_NEW_FILES) or new_bytes >= _MAX_NEW_BYTES
             if reading.size > HISTORY_MAX_FILE_BYTES:
+                # The file is not read into memory. A named file within the higher limit is copied as a stream later in
+                # the pass.
                 reading.pending = "" if named and reading.size <= HISTORY_MAX_NAMED_FILE_BYTES else "refused"
                 self._take_fingerprint(reading)
             elif is_new and reading.ignored and reading.old is None and too_many:
@@ -387,6 +394,7 @@ class CheckoutReader:
 
     def _equals_head(self, reading: Reading) -> bool:
         if not reading.mode:
+            # A file that a sparse checkout leaves out is missing, but not deleted.
             return reading.base is None or self._tree.is_left_out(reading.path)
         if reading.mode == GITLINK:
             return reading.base is not None and reading.base.id.encode() == reading.raw

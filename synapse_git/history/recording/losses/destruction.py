@@ -10,8 +10,10 @@ from synapse_git.history.storage.file_owners import content_of
 
 def is_destructive(reading: Reading, blobs: Blobs) -> bool:
     """Return true if the file was deleted, reset to HEAD or mostly replaced, or has only lost uncommitted lines."""
+    # The file is missing.
     if not reading.mode:
         return True
+    # The history has no record of the file, so it had no uncommitted changes to destroy.
     if reading.old is None:
         return False
     if reading.clean:

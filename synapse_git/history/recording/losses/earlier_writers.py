@@ -4,7 +4,9 @@ If Ben recovers a file that had Ana's uncommitted lines, those lines must be Ana
 says who owned the version that it replaced, so the lines are looked up there. A line that no entry has goes to the
 user.
 
-A "fresh" line has just changed and has no owner yet: it is marked with `FRESH`.
+A "fresh" line has just changed and has no owner yet: it is marked with `FRESH`. `Cause.reverts_commit` is true for an
+undo of changes that are already in HEAD. `Cause.undoes_since` is the start of the undone turns (an agent's work on one
+prompt each), or 0 if the change is no undo.
 """
 
 from __future__ import annotations
@@ -94,6 +96,7 @@ class EarlierWriters:
             result.append(line)
         for earlier in islice(self._earlier_versions(), _MAX_COMPARED_VERSIONS):
             if self._cause.reverts_commit:
+                # The undone work is committed, so take only the user's lines from the earlier version.
                 earlier = [line for line in earlier if PERSON in line.added_by]
             result = _with_writers_of(earlier, result)
             if line_owners.owners(result).isdisjoint(FRESH):
@@ -133,6 +136,7 @@ class EarlierWriters:
         """
         lines = self._lines_before(stored.entry)
         deleted = self._store.file(self._worktree, stored.path)
+        # ``removals`` is set only for a deleted file. Its first hunk is the deletion, whose owners renamed the file.
         if deleted is None or not deleted.ownership.removals:
             return lines
         if stored.entry.is_from_head:
@@ -142,13 +146,15 @@ class EarlierWriters:
 
     def _lines_before(self, entry: Entry) -> list[Line]:
         """Return the lines of the version that ``entry`` replaced, or an empty list if their owners are not known."""
+        # An ``outdated`` copy has the blob of an earlier content, and not of this version.
         before = entry.before
         if before is None or not before.blob or before.outdated or before.size > HISTORY_MAX_FILE_BYTES:
             return []
         texts = file_owners.content_of(self._store.blobs.get(before.blob), before.mode).texts
         if entry.ownership:
             return entry.ownership.with_text(texts).lines or []
-        # An entry need not store line owners if one writer made all changes. Rebuild them by a diff against HEAD.
+        # An entry need not store line owners if one writer made all changes. Rebuild them by a diff against HEAD. That
+        # is not possible if HEAD's version changed along with the file (``rebased``).
         if texts is None or entry.rebased or not have_one_writer(entry.owners):
             return []
         base = self._lines_in_head(entry)
@@ -205,15 +211,15 @@ def _agree(earlier: Sequence[Line] | None, now: Sequence[Line] | None) -> bool:
 def _with_writers_of(earlier: Sequence[Line], lines: Sequence[Line]) -> list[Line]:
     """Return ``lines`` with each fresh change that ``earlier`` also has given to its writer in ``earlier``."""
     old = [line for line in earlier if not line.removed_by]
-    rows = [row for row, line in enumerate(lines) if not line.removed_by]
+    positions = [position for position, line in enumerate(lines) if not line.removed_by]
     old_texts = [fingerprint(line.text) for line in old]
-    new_texts = [fingerprint(lines[row].text) for row in rows]
+    new_texts = [fingerprint(lines[position].text) for position in positions]
     result = list(lines)
     # Several writers may have added identical lines, such as brackets. A diff matches those by their position.
     for at_old, at_new in line_matching.equal_pairs(old_texts, new_texts):
-        original, row = old[at_old], rows[at_new]
-        if original.added_by and lines[row].added_by >= FRESH:
-            result[row] = lines[row]._replace(added_by=original.added_by, corrects=original.corrects)
+        original, position = old[at_old], positions[at_new]
+        if original.added_by and lines[position].added_by >= FRESH:
+            result[position] = lines[position]._replace(added_by=original.added_by, corrects=original.corrects)
     return line_owners.assign_fresh(result, FRESH, line_owners.removed_hunks(earlier))
 
 

@@ -41,9 +41,11 @@ def find_losses(drafts: Sequence[Draft], tree: WorkingTree, blobs: Blobs) -> Non
                 repository.owned = Owned(None, repository.owned.whole | old.ownership.owners)
             continue
         if _is_repository_gone(old, reading) or _is_overwritten(old, draft, tree, blobs):
+            # All earlier work in it is lost. `FRESH` is a placeholder for the writer of this change.
             draft.undone = file_owners.all_added(old.ownership.with_text(draft.old.texts), draft.old)
             draft.changed = True
             draft.owned = Owned(None, FRESH)
+        # The history has no content by which to follow a move. ``pending`` means that the file was not copied.
         if draft.undone and (old.pending or old.copy.fingerprint):
             _follow_move(old, draft, arrivals)
         if old.copy.mode == GITLINK and _is_agents_own(old, draft):
@@ -65,6 +67,8 @@ def _is_overwritten(old: FileState, draft: Draft, tree: WorkingTree, blobs: Blob
     is_file = stat.S_ISREG(copy.mode) and stat.S_ISREG(reading.mode)
     if not (is_file and draft.changed and (copy.fingerprint or reading.fingerprint)):
         return False
+    # Skip a change that is known to remove work already, an edit tool's replacement (``exact``), and an undo or a
+    # recovery (``restores``). Also skip a file that matches HEAD, or that the settings exclude from copying.
     if draft.undone or draft.cause.exact or draft.cause.restores or reading.clean or reading.excluded:
         return False
     if old.ignored and draft.cause.writer.is_guess:  # programs rewrite their databases all the time
@@ -92,6 +96,7 @@ def _follow_move(old: FileState, source: Draft, arrivals: dict[tuple[int, bytes 
     """If the file has only moved to another path, record no loss, and pass its owners on to the new path."""
     target = arrivals.get((old.copy.size, old.copy.fingerprint or old.stamp.modified_ns))
     if target and target is not source:
+        # ``whole`` is a pseudo-line for the whole content. As a returned hunk, it gives the new path to the old owners.
         target.returned.append(Undone(old.ownership.owners, (source.old.whole,)))
         source.undone, source.overwritten = [], False
 

@@ -19,10 +19,12 @@ def is_rewrite(reading: Reading, owned: Owned, old: Content, new: Content, cause
     """
     if not package_managers.is_lock_file(reading.path) or reading.clean or not new.size:
         return False
+    # An undo, a recovery or a Git command may have brought this content back.
     if cause.restores or cause.from_git or cause.kind in (CallKind.ONLY_GIT, CallKind.RESTORES):
         return False
+    # The agent has written the text itself: its call spells out the new lines (``quoted``), or it is known to be the
+    # writer by more than the time of the change.
     if cause.quoted or (cause.writer.agents and not cause.writer.is_guess):
-        # The agent has written the text itself.
         return False
     if _ran_package_manager(cause):
         return True
@@ -41,4 +43,5 @@ def edits_manifest(path: str, cause: Cause) -> bool:
 
 
 def _ran_package_manager(cause: Cause) -> bool:
+    # ``reason`` describes the call in a few words. For a command, the first word is the program.
     return package_managers.of_program(cause.reason.partition(" ")[0]) is not None
