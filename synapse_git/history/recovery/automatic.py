@@ -26,10 +26,13 @@ def put_back(store: Store, objects: GitObjects, loss: Loss) -> None:
     results = []
     for lost in _lost_versions(store, loss):
         name = repo_paths.show(lost.path)
+        # There must be a copy, and the file must still be as the loss left it.
         if not (lost.is_kept and lost.is_as_left()):
             raise CheckoutError(f"{name} has changed since, or no copy of it was kept")
+        # ``main_path`` is empty unless the name is that of a SQLite database's extra file, such as ``app.db-wal``.
         if sqlite_files.main_path(lost.path) or databases.has_sidecars(store, lost):
             raise CheckoutError(f"{name} is one of several files of a database")
+        # This is the current file with the lost changes merged in, or None if they conflict.
         result = reversals.of(lost)
         if result is not None and result.path != lost.path:
             raise CheckoutError(f"{name} was renamed")

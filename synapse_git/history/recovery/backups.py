@@ -47,6 +47,7 @@ def keep_staged(store: Store, worktree: int, path: str, mode: int, content: byte
     taken = {int(copy.at) for entry in entries for copy in (entry.before, entry.after) if copy}
     at = next(second for second in range(int(now) - 1, 0, -1) if second not in taken)
     copy, state = Copy(mode, len(content), blob, at), store.file(worktree, path)
+    # ``undone`` marks the entry as made by an undo, so that it does not count as a loss.
     undone = FileState(copy, Stamp(), Ownership(), now)
     after = state.copy if state else Copy()
     entry = Entry(now, actor, reason="unstaged by undo", before=copy, after=after, removal=True, undone=undone)

@@ -48,6 +48,7 @@ def _copy_of(version: Version, *, may_exist: bool) -> Version:
 
     With ``may_exist``, a path that already has this content is accepted too.
     """
+    # ``replaces=""`` allows the write only if no file is at that path.
     copies = (version._replace(path=f"{version.path}.recovered-{number}", replaces="") for number in count(1))
     return next(copy for copy in copies if not os.path.lexists(copy.full) or (may_exist and copy.stands_at(copy.full)))
 

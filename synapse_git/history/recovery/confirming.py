@@ -60,6 +60,8 @@ def _ways_back(reversals: Reversals, lost: Version) -> Iterator[Version]:
     present = reversals.at_present_path(lost)
     if merged := reversals.of(present):
         yield merged
+    # With ``--force``, the write counts as reversing this loss only if the file is still as the loss left it, or was
+    # renamed.
     if present.is_as_left() or present.path != lost.path:
         yield present
 

@@ -5,6 +5,7 @@ SQLite applies whatever log it finds beside a database. A log from another versi
 its own log the database lacks the last transactions.
 
 The edit history copies each file separately. `of` finds the copies that belong together, and `write` restores them.
+A `Copy` with mode 0 stands for a missing file. An "outdated" copy has an earlier content than the file really had.
 """
 
 from __future__ import annotations
@@ -211,6 +212,7 @@ def _sidecar_copy(entries: Sequence[Entry], main: Copy, end: float, at: float) -
         if is_later or is_lost_with_main:
             following = entry
             continue
+        # Skip a change of which no copy was made, unless it removed something that may come back (``is_open``).
         if has_no_copy and not entry.is_open:
             following = following or replace(entry, before=entry.after)
             continue
@@ -243,6 +245,7 @@ def _has_outlived(lost: Version, suffix: str) -> bool:
 
     Such a sidecar need not be restored from a copy.
     """
+    # ``left`` is the main file as it was right after the loss, which happened at the time ``until``.
     if lost.left is None or lost.left.mode or lost.copy.outdated or os.path.lexists(lost.full):
         return False
     return 0 < files.written_at(lost.full + suffix) <= lost.until

@@ -65,6 +65,7 @@ def keep(recorders: Sequence[Recorder], entry: str, cause: Cause) -> None:
             continue
         raw = home.tree.objects.read(stashed.id, HISTORY_MAX_FILE_BYTES)
         content = content_of(raw, stashed.mode)
+        # Skip a file that is too large to read, or whose stashed content the history has already seen.
         if raw is None or any(home.store.had_content(recorder.id, path, content.blob) for recorder in recorders):
             continue
         base = _content(home, home.tree.objects.entry(commit.parent, path))
@@ -112,7 +113,7 @@ def _not_in_file(recorder: Recorder, path: str, changes: list[Undone], base: Con
 def record_loss(recorder: Recorder, path: str, copy: Copy, base: str, lost: list[Undone], cause: Cause) -> None:
     """Record the loss of changes that existed only in Git, and not in the file.
 
-    The file itself has not changed, so the entry's ``after`` is the file's current state.
+    The file itself has not changed. So the entry is marked as ``late``, and its ``after`` is the file's current state.
 
     Args:
         copy: the version that has the lost changes.

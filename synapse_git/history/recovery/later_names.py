@@ -2,6 +2,9 @@
 
 Say a reset discards edits of a.py, and a.py is then renamed to b.py. `recover` should merge the edits into b.py, and
 not recreate a.py. `LaterNames.of` returns the new name if it is beyond doubt, and `LaterNames.similar` lists guesses.
+
+``lost`` is the file's version just before the loss, which happened at ``lost.until``. ``lost.left`` is the file just
+after it. ``lost.base`` is HEAD's version at that time as "MODE BLOB_ID", or '' if the file was not committed.
 """
 
 from __future__ import annotations
@@ -67,6 +70,7 @@ class LaterNames:
         If the missing file was committed, it may have been renamed since the loss. If it was new, it may itself have
         been the result of a rename, and discarding that rename has brought the old name back.
         """
+        # There is nothing to look for if the version has no history entry, if it is a deletion, or if the file exists.
         if lost.stored is None or not lost.copy.mode or os.path.lexists(lost.full):
             return []
         candidates = [*self._new_since(lost)] if lost.base else self._possible_old_names(lost, lost.stored.worktree)
@@ -143,6 +147,7 @@ class LaterNames:
         """Return the committed files that were deleted and then restored, grouped by basename and newest first."""
         by_name = defaultdict[str, list[str]](list)
         for stored in self._store.latest_entries(worktree, _MAX_ENTRIES):
+            # HEAD had the file, and it was missing before this entry.
             if stored.entry.at_head and stored.entry.before and not stored.entry.before.mode:
                 by_name[os.path.basename(stored.path)].append(stored.path)
         return by_name

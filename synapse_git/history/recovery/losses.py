@@ -52,6 +52,7 @@ class Loss(NamedTuple):
     @property
     def may_be_a_save(self) -> bool:
         """True if the user may have removed these lines by saving an edit while an agent's command ran."""
+        # A doubtful writer is either an agent or the user. A save cannot have deleted a file (mode 0).
         return self.writer.is_doubtful and all(stored.entry.after.mode for stored in self.entries)
 
     def files(self) -> str:
@@ -61,6 +62,7 @@ class Loss(NamedTuple):
     def kept(self) -> dict[str, Copy]:
         """The copies that can be brought back, by path."""
         copies = ((stored.path, stored.entry.before) for stored in self.entries)
+        # A copy with mode 0 stands for a deletion, which needs no content.
         return {path: copy for path, copy in copies if copy and (copy.blob or not copy.mode)}
 
     def way_back(self) -> str:
@@ -106,7 +108,9 @@ def grouped(store: Store, entries: Iterable[Stored]) -> list[Loss]:
     """
     groups: dict[tuple[int, Writer, tuple[str, ...], str], list[Stored]] = {}
     for stored in entries:
+        # ``displaced`` has the agents whose changes another writer has put into the stash.
         victims = tuple(names(stored.entry.victims or stored.entry.displaced))
+        # Drop the details that may differ between the entries of one writer, so that they share a key.
         writer = replace(stored.entry.writer, seen=0.0, how="probably" if stored.entry.writer.is_guess else "sure")
         # A call sets `by_script` only for source files. Clear it, so that all files of the call form one group.
         writer = replace(writer, by_script=False)

@@ -5,7 +5,7 @@ changes. `merge_base` works out the text to which the lost edits were made, and 
 current text.
 
 A difference in line endings does not count as a change here, because some versions come from Git and others from the
-worktree. This module does no I/O.
+worktree. A `Hunk` replaces the lines from ``start`` up to ``end`` with the lines ``new``. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -89,7 +89,7 @@ def merge_base(
 
 def _is_revert(hunk: Hunk, reverts: Sequence[Hunk]) -> bool:
     """Return true if the hunk only brings back lines that an earlier version had at that position."""
-    return bool(hunk.new) and any(_touch(hunk, one) and _is_subsequence(hunk.new, one.new) for one in reverts)
+    return bool(hunk.new) and any(_touch(hunk, revert) and _is_subsequence(hunk.new, revert.new) for revert in reverts)
 
 
 def _is_edit(gone: Sequence[bytes], new: Sequence[bytes], lost: Collection[bytes]) -> bool:

@@ -65,6 +65,8 @@ class OtherFiles:
                 )
             except OSError:
                 continue
+            # Skip a twin whose record cannot be trusted: its content was not read (``pending``) and there is no
+            # fingerprint to compare, or it has changed on disk since.
             if not twin or (twin.pending and not state.copy.fingerprint) or status.st_ctime_ns != twin.stamp.changed_ns:
                 continue
             if twin_path == path and _is_carried(state, twin, by, status.st_ctime - removed_at):
@@ -81,6 +83,7 @@ class OtherFiles:
 
         An example is a link to the main worktree's ``.env``. Removing the linked worktree does not lose that file.
         """
+        # The copy of a symlink holds its target. ``state.base`` is set if HEAD has the file.
         target = self._store.blobs.get(state.copy.blob) if stat.S_ISLNK(state.copy.mode) and state.copy.blob else None
         if target is None or state.base:
             return False
@@ -136,6 +139,7 @@ class OtherFiles:
         return {path: self._added_lines(state) for path, state in self.recent.items()}
 
     def _added_lines(self, state: FileState | None) -> list[tuple[bytes, Writers]]:
+        # ``runs`` is None if the file has no owners by line, as for a binary.
         lines = self._lines_of(state) if state and not state.ignored and state.ownership.runs else ()
         return [(fingerprint(line.text), line.added_by) for line in lines if line.added_by and not line.removed_by]
 

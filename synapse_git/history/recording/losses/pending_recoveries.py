@@ -60,6 +60,7 @@ def withdraw(store: Store) -> None:
 def is_announced(store: Store, full: str, reading: Reading) -> bool:
     """Return true if the file now has the content that was announced for it."""
     blob = store.fact(_KIND, _key(full))
+    # An empty ``blob`` announces a deletion, and a missing file has mode 0. The two must agree.
     if blob is None or bool(blob) != bool(reading.mode):
         return False
     if reading.raw is None:  # deleted, or not read by the recorder
@@ -78,6 +79,7 @@ def reversed_entries(store: Store, full: str, reading: Reading) -> list[Stored]:
         return []
     numbers = (store.fact(_ENTRIES, _key(full)) or b"").split()
     entries = (store.entry(store.decode(int, number)) for number in numbers)
+    # An entry is open, and its ``status`` is truthy, while what it removed has not come back.
     return [stored for stored in entries if stored and stored.status]
 
 

@@ -22,6 +22,7 @@ from synapse_git.repo import refs
 
 def note(store: Store, worktree: int, tree: WorkingTree, old_head: str, drafts: Iterable[Draft]) -> None:
     """Record which of these changes remove landed lines, and which bring them back. Raises: CheckoutError."""
+    # No landing has ever changed files in this checkout.
     if not landing_journal.stamp(tree.git_dir):
         return
     for draft in drafts:
@@ -60,6 +61,7 @@ def _may_be_stale(tree: WorkingTree, old_head: str, draft: Draft, landed: Landed
     else:
         has_same_base = tree.objects.entry(old_head, draft.path) == reading.base
     if has_same_base:
+        # HEAD's version is the same as before. A file that matches it (``clean``) has only had its edits discarded.
         return not reading.clean
     # HEAD's version of the file has changed too. A switch, reset or revert removes the lines on purpose. But a commit
     # may directly follow a stale write.

@@ -32,10 +32,12 @@ def recognized(store: Store, worktree: int, tree: WorkingTree, reading: Reading,
     A change is a rewind if it happened between an agent's turns, and made the file what an earlier turn of that agent
     had left.
     """
+    # A change is credited to the user (`PERSON`) if no tool call explains it. ``restores`` marks an undo or a recovery.
     is_unexplained = cause.writer == PERSON and not cause.restores
     if not is_unexplained or not _may_be_a_checkpoint(store, worktree, tree, reading):
         return cause
     latest = store.latest_entries_of(worktree, reading.path, _MAX_ENTRIES)
+    # A ``late`` entry only adds a delayed copy, and records no change.
     entries = [stored.entry for stored in reversed(latest) if not stored.entry.late]
     sessions = (agent_names.session_of(name) for entry in reversed(entries) for name in entry.writer.agents)
     for session in dict.fromkeys(sessions):
@@ -67,6 +69,7 @@ def without_renames(found: Sequence[tuple[Reading, Cause]]) -> list[tuple[Readin
 def _may_be_a_checkpoint(store: Store, worktree: int, tree: WorkingTree, reading: Reading) -> bool:
     """Return true if the file has changed to a state that it may have had before. This is a quick first test."""
     old = reading.old
+    # ``old`` is the file's last record. It is no rewind if HEAD's version has changed since, or if the file has not.
     if old and (old.base != reading.base_key or (old.copy.blob, old.copy.mode) == (reading.blob, reading.mode)):
         return False
     if reading.clean:
@@ -83,7 +86,8 @@ def _was_idle(session: str, at: float) -> bool:
     if KnownActors(os.environ).state(session) is ActorState.ENDED:
         return False
     task = agent_tasks.of(os.environ, session)
-    # The session's next turn may have begun between the change and this check.
+    # ``since`` is the start of the current turn if the session is working, and otherwise the end of its last turn. The
+    # session's next turn may have begun between the change and this check.
     return task is not None and (task.since > at if task.working else task.since <= at + CLOCK_STEP_S)
 
 
@@ -109,6 +113,7 @@ def _was_in_head(entry: Entry, reading: Reading) -> bool:
 
     HEAD may have another version by now, because a later turn may have committed.
     """
+    # ``at_head`` is "MODE BLOB_ID". It is '' if HEAD lacked the file, and None if an old release did not record it.
     if not entry.at_head:
         return entry.at_head is not None and not reading.mode
     return has_content(TreeEntry(reading.mode, entry.at_head.partition(" ")[2]), reading.stored)
@@ -117,6 +122,7 @@ def _was_in_head(entry: Entry, reading: Reading) -> bool:
 def _is_as_before(entry: Entry, reading: Reading) -> bool:
     """Return true if the file now has the content that ``entry`` replaced."""
     before = entry.before
+    # The file matched HEAD before the entry.
     if before is None:
         return reading.clean if entry.at_head == reading.base_key else _was_in_head(entry, reading)
     return before.blob == reading.blob and bool(before.mode) == bool(reading.mode) and not before.outdated

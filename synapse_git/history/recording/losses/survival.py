@@ -4,7 +4,10 @@ Changes that survive are not recorded as a loss. Refs of other tools, such as jj
 count, because users do not know to look there. `divide` also serves to search other files.
 
 An `Undone` is a hunk that has left a file. It lists its lines by "fingerprint": their text without what a formatter
-changes.
+changes. Its ``size`` is the number of its lines, without blank lines and lone brackets.
+
+`Content.parts` counts the lines of a version, and two pseudo-lines that begin with a NUL byte. One of them stands for
+the file's existence. The other, `Content.whole`, stands for its exact content.
 """
 
 from __future__ import annotations
