@@ -5,7 +5,11 @@ restore her function, but would discard what Ben wrote and every later edit. So 
 edits into the current file. Start reading there.
 
 Throughout this file, ``lost`` is the version of the file just before the loss. ``lost.steps`` are the history entries
-that record the loss, and ``lost.left`` is the file just after it.
+that record the loss, and ``lost.left`` is the file just after it. ``lost.is_as_left()`` is true if the file is still in
+that state. ``lost.base`` is HEAD's version before the loss, or '' if there was none. A mode of 0 means a missing file.
+
+An entry is ``clean`` if it left the file matching HEAD. It is ``late`` if the file itself did not change, as when the
+changes were lost with a dropped stash entry.
 """
 
 from __future__ import annotations
@@ -72,6 +76,8 @@ class Reversals:
         if not lost.is_kept:
             return lost
         if lost.was_undone and self._is_half_of_case_rename(lost):
+            # ``replaces`` is the id of the only content that may be overwritten. '' allows the write only if there is
+            # no file.
             return lost._replace(replaces="")
         lost = self.at_present_path(lost)
         try:
@@ -136,6 +142,7 @@ class Reversals:
     def _merge_base(self, lost: Version, before: bytes, current: bytes) -> bytes:
         """Return the base for the three-way merge: the lost version, ``before``, without the edits that were lost."""
         committed = self._committed(lost.base)
+        # Without entries, as for a copy from an earlier release, nothing is known about the write that caused the loss.
         if not lost.steps:
             return committed or lost_lines.merge_base(before, current, b"", ())
         last_entry = lost.steps[-1].entry
@@ -166,6 +173,7 @@ class Reversals:
         older = (stored.entry for stored in self._store.entries_of(first.worktree, first.path) if stored.id < first.id)
         for entry in islice(older, _MAX_EARLIER_VERSIONS):
             copy = entry.before
+            # Stop where the uncommitted changes began, or where HEAD's version of the file changed.
             if entry.is_from_head or entry.rebased:
                 return
             if copy and copy.blob and copy.size <= HISTORY_MAX_FILE_BYTES:

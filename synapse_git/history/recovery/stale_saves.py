@@ -79,6 +79,8 @@ def _changes_other_places(entry: Entry, before: Sequence[bytes], hunks: Iterable
     for hunk in hunks:
         old, new = _significant_lines(before[hunk.start : hunk.end]), _significant_lines(hunk.new)
         is_replacement = bool(old & dropped) and not new & restored
+        # The hunk removes a line that no agent had added, or adds a line that neither restores nor replaces an agent's
+        # change.
         if old - new - dropped or (new - old - restored and not is_replacement):
             return True
     return False
@@ -88,6 +90,7 @@ def _latest_write(store: Store, save: Stored) -> Entry | None:
     """Return the last entry before ``save`` in which an agent wrote to the file, or None if none is found."""
     for stored in store.latest_entries_of(save.worktree, save.path, _MAX_ENTRIES):
         entry = stored.entry
+        # Skip an entry that only adds a delayed copy (``late``), or in which Git only moved lines (``moved``).
         if stored.id < save.id and entry.writer.agents and not (entry.late or entry.moved):
             return entry
     return None

@@ -28,6 +28,7 @@ def record(recorder: Recorder, dropped: Collection[str], cause: Cause) -> None:
     the changes that it has put back into the files would otherwise count as lost.
     """
     store = recorder.store
+    # The empty string says that no previous HEAD is known.
     survival = Survival(recorder.tree, "", recorder.head)
     other_files = OtherFiles(store, recorder.id)
     for removal in store.stashed_removals(recorder.id):
@@ -48,6 +49,7 @@ def record(recorder: Recorder, dropped: Collection[str], cause: Cause) -> None:
             entry = replace(entry, moved="")
         elif lost:
             entry = replace(entry, at=time.time(), writer=cause.writer, call=cause.call, reason=STASH_DROP)
+        # ``removal`` keeps the entry open for `recover`. It is cleared if the changes are neither stashed nor lost.
         store.put_entry(
             removal.worktree, removal.path, replace(entry, removal=bool(stash or entry.lost)), replaces=removal.id
         )

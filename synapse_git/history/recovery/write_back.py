@@ -38,6 +38,7 @@ def write_back(store: Store, root: str, version: Version, replacer: Replacer | N
         CheckoutError: if the version cannot be written. The file is then unchanged.
     """
     full, name = version._replace(root=root).full, repo_paths.show(version.path)
+    # A version with mode 0 stands for a missing file, so writing it deletes the file.
     content = version.load() if version.copy.mode else b""
     if content is None:
         raise CheckoutError(f"the copy of {name} is damaged or was erased")
@@ -125,6 +126,7 @@ def _back_up(store: Store, root: str, path: str, full: str, on_disk: PathSnapsho
         return _require_hub_backup(store, root, path, on_disk)
     backups.keep(store.blobs, full, on_disk)
     now = time.time()
+    # ``late`` marks an entry that only adds a copy, and records no change.
     entry = Entry(now, after=Copy(on_disk.mode, on_disk.size, on_disk.blob, now), late=True)
     store.put_entry(store.worktree(root).id, path, entry)
     return now

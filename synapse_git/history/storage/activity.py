@@ -107,6 +107,7 @@ def undone_turns(store: Store, since: float, stands: Callable[[Stored], bool]) -
     undos_by_turn = defaultdict[TurnKey, list[Stored]](list)
     redone_at: dict[str, float] = {}
     for worktree in store.worktrees():
+        # An undo's entries share one ``call`` id. This maps that id to the time at which `redo` reversed the undo.
         redone_at.update(store.redone_calls(worktree.id, since))
         for stored in store.undo_entries(worktree.id, since):
             for turn in stored.entry.undone_turns:

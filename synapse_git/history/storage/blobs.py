@@ -80,6 +80,7 @@ class Blobs:
         # Check the content of an existing object, because a power cut can leave its file empty or truncated.
         if self.is_intact(blob):
             with suppress(FileNotFoundError):
+                # Renew the file's time, so that `collect` treats the object as new.
                 os.utime(self._path(blob))
                 return blob
         self._check_room(len(content))

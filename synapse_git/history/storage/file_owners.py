@@ -35,6 +35,7 @@ from synapse_git.repo import lfs
 # `EXISTS`.
 EXISTS = b"\0exists"
 _DELETION = Undone(FRESH, removed=(EXISTS,))
+# Takes the fields of a `Line` that are stored, other than its text.
 _STORED_MARKS = itemgetter(slice(1, line_owners.STORED_FIELDS))
 
 
@@ -171,6 +172,7 @@ def rebase(owned: Owned, head: Content, new: Content) -> Owned:
         lines = new_head.rebase(owned.lines, base)
         whole = owned.whole if head.mode and _mode_differs(head, new) else NOBODY
         return Owned(lines, whole if line_owners.owners(lines) else owned.whole or FRESH)
+    # The file had owners only as a whole. Mark its changed lines as `FRESH`, and then give them to those owners.
     unassigned = first_write(head, new, Writer()).owned
     return unassigned if owned.whole == FRESH else assign_fresh(unassigned, owned.whole)
 

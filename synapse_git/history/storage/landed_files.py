@@ -133,4 +133,5 @@ def reverts(store: Store) -> list[Revert]:
 
 
 def _key_prefix(worktree: int, name: bytes) -> str:
+    # `blob_id` only serves as a hash here. It turns a path of any bytes into text of a fixed length.
     return f"{worktree} {blob_id(name)} "
