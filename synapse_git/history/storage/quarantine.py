@@ -73,6 +73,8 @@ class QuarantinedFile(NamedTuple):
     @property
     def replaced(self) -> bool:
         """True if the watcher did revert the file. False if it was killed between making the entry and reverting."""
+        # ``put`` is the hash of the content that was to be written. If the file ``swap`` still has that content, it
+        # never took the file's place.
         try:
             return _sha256(_read(os.path.join(os.path.dirname(self.file), "swap"))) != self.about.get("put")
         except OSError:

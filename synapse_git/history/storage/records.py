@@ -259,6 +259,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
         """The writers who lost uncommitted changes through this change. If there are none, it is not a loss."""
         if self.is_disposable or self.undone:
             return NOBODY
+        # A hunk's ``size`` is 0 if it has only blank lines and lone brackets.
         owners = NOBODY.union(*(hunk.owners for hunk in self.lost if hunk.size))
         return frozenset(self._victim_for(owner) for owner in owners if self._is_loss_for(owner))
 
@@ -280,6 +281,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
             return False
         if self.writer.is_doubtful and owner.agents == self.writer.agents:
             return False
+        # The change does not count as the work of the writer who discarded it.
         if not owner.overlaps(self.writer):
             return True
         # A subagent has discarded the change of another subagent that has finished. That is a loss, unless it deleted

@@ -271,6 +271,7 @@ def _remove_drafts(step: _Step) -> str:
         # Move the file back, provided its path is free, if the replacement stopped halfway or if the content is
         # unknown. Unknown content is a save that arrived during the replacement.
         was_put_back = (is_half_replaced or not is_known) and file_system.rename_if_free(aside, full)
+        # Delete the file if its content is the old or the new one, or if the file at ``full`` has the same content.
         if not was_put_back and (is_known or blob == snapshot(full).blob != ""):
             os.unlink(aside)
         elif not was_put_back:

@@ -37,6 +37,8 @@ class Dropped(NamedTuple):
 
 def is_plain_version(stored: Stored) -> bool:
     """Return true if the change removed nothing that somebody may want back."""
+    # ``status`` is falsy if the entry removed nothing that is still missing. Disposable content was generated, or was a
+    # sandbox's placeholder.
     return not stored.status or stored.entry.is_disposable
 
 
@@ -119,6 +121,8 @@ def _around_first_changes(history: Iterable[Stored], starts: Mapping[str, Sequen
 def _can_merge_entries(successor: Stored, stored: Stored) -> bool:
     """Return true if ``successor`` directly continues the change ``stored``, so that one entry can hold both."""
     first, second = stored.entry, successor.entry
+    # Do not merge if HEAD's version of the file has changed, if the second change removed something that may come back
+    # (``is_open``), or if Git only moved lines (``moved``).
     is_simple = not (first.rebased or second.rebased or second.is_open) and first.at_head == second.at_head
     is_simple = is_simple and not (first.moved or second.moved)
     # While `seen` is set, the tool call is still open, and the change may yet get another writer.

@@ -118,6 +118,7 @@ def _put(store: Store, end: TurnEnd) -> None:
 
 
 def _key(end: TurnEnd) -> str:
+    # `SUBAGENT` is "/", and only serves as a separator here. The padding makes the keys sort by turn number.
     return f"{end.agent}{SUBAGENT}{end.number:09}"
 
 

@@ -77,6 +77,7 @@ def expire_watched(store: Store, now: float) -> None:
     """
     present = [worktree.id for worktree in store.worktrees() if os.path.lexists(worktree.root)]
     worktree_tips.renew(store, now)
+    # Keep the stored list of stash entries, and the record of what agents have staged in each worktree.
     store.renew_fact(*STASH_LIST, now)
     for worktree in present:
         store.renew_fact(STAGED, str(worktree), now)
@@ -168,6 +169,8 @@ def forget(store: Store, within: str) -> Forgotten:
 
 def _without_content(state: FileState) -> FileState:
     """Return ``state`` without its blobs and line texts. Its owners remain, for the file as a whole."""
+    # The stamp is marked as ``settled`` and the copy as refused, so that the unchanged file is not read and copied
+    # again.
     return replace(
         state,
         copy=replace(state.copy, blob=""),

@@ -112,6 +112,8 @@ def removed(store: Store, *, generated: bool = False) -> Iterator[Version]:
     """
     roots = {worktree.id: worktree.root for worktree in store.worktrees()}
     for stored in store.removals():
+        # In a ``correction``, the user has removed an agent's lines on purpose. In a ``deliberate`` entry, an edit has
+        # quoted the user's lines and removed them.
         if stored.entry.correction and not generated:
             continue
         is_wanted = generated or not (_is_generated(stored.entry) or stored.entry.deliberate)
@@ -133,6 +135,8 @@ def before(store: Store, root: str, one: Stored) -> Version:
     entry, copy = one.entry, one.entry.before or Copy()
     reason = "put into the stash" if entry.stashed and not entry.lost else _reason(entry)
     load = partial(store.blobs.get, copy.blob)
+    # If the entry has no ``base`` and HEAD's version did not change (``rebased``), use HEAD's version at the time of
+    # the entry.
     base = entry.base if entry.base or entry.rebased else entry.at_head or ""
     return Version(root, one.path, copy, entry.at, entry.branch, reason, load, one, (one,), base)
 
@@ -179,6 +183,7 @@ def _is_generated(entry: Entry) -> bool:
 def _is_listed_removal(entry: Entry) -> bool:
     # A writer who deletes a file and then restores it does not want `recover` to delete it again.
     is_restored = entry.before is not None and not entry.before.mode and not entry.undone and not entry.stashed
+    # ``was_by_git`` means that the file only had changes from a merge, cherry-pick or rebase.
     return entry.removal and not entry.was_by_git and not is_restored
 
 
