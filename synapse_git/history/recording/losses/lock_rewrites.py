@@ -43,5 +43,5 @@ def edits_manifest(path: str, cause: Cause) -> bool:
 
 
 def _ran_package_manager(cause: Cause) -> bool:
-    # ``reason`` describes the call in a few words. For a command, the first word is the program.
+    # For a shell call, ``reason`` lists the commands that may write files, as in "npm" or "git commit, make".
     return package_managers.of_program(cause.reason.partition(" ")[0]) is not None
