@@ -210,7 +210,7 @@ def test_a_removal_belongs_to_the_call_that_quotes_the_line(scene):
     ],
 )
 @pytest.mark.parametrize("rival", ["sed -i 's/alpha/beta/' app.py; pytest", appending("unrelated = True")])
-def test_a_change_without_new_words_belongs_to_the_script_that_quotes_its_context(scene, rival, edit, old, new):
+def test_a_change_without_literal_new_words_belongs_to_the_script_quoting_its_context(scene, rival, edit, old, new):
     command = python(f"p = Path('app.py'); s = p.read_text(); p.write_text({edit})")
     assert [*scene(rival, command).save(BEFORE.replace(old, new))] == ["b"]
 

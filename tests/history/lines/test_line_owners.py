@@ -102,7 +102,7 @@ def test_lines_of_two_writers_that_are_joined_belong_to_both():
     assert file.of(ANA) == file.of(BEN) == "first, second\n"
 
 
-def test_only_a_certain_writer_takes_over_an_edited_line():
+def test_a_known_writer_takes_over_an_edited_line_but_a_guessed_one_does_not():
     def edited(writer):
         return File("").write(ANA, "timeout = 10\n").write(writer, "timeout = 20\n")
 
