@@ -139,7 +139,7 @@ def test_old_versions_are_thinned_but_the_content_before_a_loss_stays(box, place
     assert file.read_text() == "lost\n" and copies(box.env, place)["growing"]
 
 
-def test_only_part_of_the_versions_is_deleted_just_over_the_limit(box, place):
+def test_a_history_just_over_the_limit_loses_only_some_of_its_versions(box, place):
     grow(box, 8)
     with store_of(box.env, place) as store:
         upkeep.thin(store, max_bytes=sum(store.blobs.sizes().values()) - 1)
