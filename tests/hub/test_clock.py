@@ -34,7 +34,7 @@ def test_time_spent_suspended_counts(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_after_a_reboot_the_clock_never_starts_before_the_last_event(tmp_path: Path) -> None:
-    """A wall clock that was set back must not revive expired leases."""
+    """A new boot anchors at the wall clock, but one that was set back must not revive expired leases."""
     ahead = time.time() + 5000
     (tmp_path / "clock.json").write_bytes(msgspec.json.encode(Anchor("another boot", 1.0, 2.0)))
     assert open_clock(str(tmp_path), ahead).now() == pytest.approx(ahead, abs=1)

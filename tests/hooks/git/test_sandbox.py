@@ -30,7 +30,10 @@ def _inside(box, line, **given):
 
 @needs_namespaces
 def test_sandboxed_commits_are_checked_and_leave_no_files_behind(box, repo):
-    """Each sandbox uses the same process ids, and yet each refusal gives its reason."""
+    """The commits are made in a linked worktree.
+
+    Each sandbox uses the same process ids, and yet each refusal gives its reason.
+    """
     box.done("git", "worktree", "add", "-q", "../linked")
     box.cwd = repo.parent / "linked"
     claim(box, "bob", "src/b.py")

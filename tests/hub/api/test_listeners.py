@@ -133,7 +133,7 @@ def test_a_client_reaches_a_hub_by_url(loopback: tuple[Box, int, str]) -> None:
 
 
 def test_a_client_says_what_is_wrong_with_a_url(box: Box) -> None:
-    """The URL names another machine, uses HTTPS, or lacks a token. Each error gives advice."""
+    """The URL names another machine or uses HTTPS, or the client has no token. Each error gives advice."""
     for url, said in (
         ("http://10.0.0.1:80", "through one"),
         ("https://127.0.0.1:80", "http://127.0.0.1:PORT"),

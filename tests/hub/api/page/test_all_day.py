@@ -59,7 +59,7 @@ def test_hidden_tabs_leave_connections_free_and_catch_up(box, agent, chromium):
         tabs[0].wait_for("Second wish")
 
 
-def test_a_turn_is_marked_committed_only_if_nothing_is_left(box, agent):
+def test_a_turn_is_marked_committed_only_if_nothing_is_left_to_commit(box, agent):
     with turn(agent, "Partly committed"):
         agent.edit("list.txt", "item g", "grapes")
         agent.write("new.txt", "new\n")

@@ -71,7 +71,7 @@ def test_the_page_offers_to_undo_one_turn_and_shows_its_patch(box, neighbours, c
     assert neighbours.read_text() == BASE + SORT
 
 
-def test_undoing_only_one_turn_is_withdrawn_after_a_later_edit(box, agent, neighbours):
+def test_the_offer_to_undo_only_one_turn_ends_after_a_later_edit(box, agent, neighbours):
     """A later turn edits the turn's lines. The earlier approval is then stale, and the choice is gone."""
     visit = Visit(box, link(box))
     (alone,) = visit.post("undo", visit.shown()[0]).json()["others"]
