@@ -80,7 +80,7 @@ def test_answers_are_cached_and_a_damaged_cache_is_ignored(project, monkeypatch)
 
 
 @pytest.mark.parametrize("seed", variants([*range(30)], short=[0, 1, 2, 3]))
-def test_a_squash_among_other_edits_counts_until_the_branch_continues(box, seed):
+def test_a_squash_among_other_edits_counts_as_merged_until_the_next_commit(box, seed):
     chance, root = random.Random(seed), box.init()
     places = chance.sample(range(2, 60, 3), 7)
 

@@ -107,6 +107,7 @@ def test_rerunning_the_whole_command_line_keeps_the_conflicting_commits_message(
 
 
 def test_an_agent_may_abort_and_needs_approval_only_if_configured(project, cart):
+    """The setting is the one that makes a pull need approval."""
     conflict(project, cart)
     agent, before = working(project, cart), project.at("cart")
     agent.run(REBASE, check=False)

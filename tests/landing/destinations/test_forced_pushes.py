@@ -202,6 +202,7 @@ def test_the_fetch_leaves_refs_with_the_same_prefix_alone(project, remote, one):
 
 @pytest.mark.parametrize("before", ["true", "git switch -qc new; git branch -M one"])
 def test_an_unseen_remote_tip_is_kept_by_the_advised_pull(project, remote, one, before):
+    """`land` does not force a push over a tip that the local branch never had."""
     clone = f"git clone -q -b one {remote.root} ../second; cd ../second"
     project.sh(f"{clone}; git rm -q two.txt; git commit -q --amend --no-edit; git push -qf")
     project.sh(f"{before}; echo >more.txt; git add .; git commit -qm more", one)
