@@ -62,7 +62,7 @@ def test_an_edit_is_refused_as_a_whole_and_claims_nothing(rig: Rig) -> None:
     assert len(rig.hub.state.denials) == 1
 
 
-def test_an_edit_within_an_explicit_claim_only_extends_it(rig: Rig) -> None:
+def test_an_edit_within_an_explicit_claim_only_extends_its_lease(rig: Rig) -> None:
     rig.answer(take("login", "ana", ("src",)))
     rig.clock.at += 2000
     assert "claim" not in edit(rig, "ana", "src/a.py")
@@ -165,7 +165,7 @@ def test_a_subagents_refused_claim_explains_that_it_needs_none(rig: Rig) -> None
 
 
 def test_each_message_is_mentioned_once(rig: Rig) -> None:
-    """Each agent is tracked separately. After very many other agents, the hub forgets and repeats it."""
+    """Each agent is tracked separately. After many other agents, a message may be mentioned again."""
     front = Services(rig.hub)
     assert [front.mention(*told) for told in (("ana", 5), ("ana", 5), ("bo", 5), ("ana", 7), ("ana", 6))] == [
         *(True, False, True, True, False)

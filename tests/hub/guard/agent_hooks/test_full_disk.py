@@ -23,6 +23,7 @@ def is_denied(repo, command):
 
 
 def test_an_unchecked_call_may_delete_only_build_output(box, repo):
+    """Build output here means ignored directories that the hub never copies, including dependencies."""
     box.done("sh", "-ec", PROJECT)
     for command in ("rm -rf target node_modules/", "rm -r .venv", "rm -rf target/*", "cd target && rm debug/app"):
         assert not is_denied(repo, command), command
