@@ -74,7 +74,7 @@ def test_a_changed_constructor_breaks_although_another_class_keeps_its_signature
         ("from other import Cart\nclass Big(Cart):\n", False),
     ],
 )
-def test_a_subclasss_call_of_an_inherited_method_is_checked(box, start, breaks):
+def test_a_call_of_an_inherited_method_is_checked(box, start, breaks):
     frame, two = (
         "class Cart:\n    def total(self, {}): ...\n",
         {"new.py": start + "    def f(self):\n        self.total(1)\n"},
