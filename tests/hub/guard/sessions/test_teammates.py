@@ -57,6 +57,7 @@ def test_a_teammate_commits_its_own_lines_under_its_leads_name(box, lead):
 
 
 def test_a_working_teammate_stays_protected_until_it_exits(box, lead):
+    """The end of its lead's turn does not end the protection."""
     teammate, other = teammate_of(lead), teammate_of(lead)
     teammate.write("src/b.py")
     lead.event("Stop", background_tasks=[])

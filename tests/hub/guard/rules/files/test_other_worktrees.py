@@ -8,7 +8,8 @@ from tests.simulated_agent.agent import SimulatedAgent
 __all__ = ["box", "repo"]
 
 
-def test_an_agent_in_a_worktree_may_write_only_to_unused_linked_worktrees(box, repo):
+def test_an_agent_may_write_to_another_worktree_only_if_it_is_linked_and_unused(box, repo):
+    """The agent itself works in a linked worktree."""
     sh(box, repo, f"for name in home free edited open; do git worktree add -q {repo}-$name; done")
     sh(box, repo, f"echo mine >{repo}-edited/notes")
     SimulatedAgent(box, Path(f"{repo}-open")).start_session()

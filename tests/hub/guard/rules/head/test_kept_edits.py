@@ -44,7 +44,7 @@ def shown_at_stop(agent):
     return json.loads(agent.fire("Stop", json.dumps(payload).encode())[0].out).get("systemMessage", "")
 
 
-def test_a_switch_or_stash_asks_only_if_the_user_may_be_typing(box, agent):
+def test_a_harmless_switch_or_stash_asks_only_if_the_user_may_be_typing(box, agent):
     """That is assumed before the first prompt, and if a tracked file was saved after the latest prompt."""
     commands = ("git switch main", "git switch -c next origin/main", "git checkout --detach main", STASH_AND_POP)
     sh(box, "echo mine >>src/a.py")
