@@ -153,7 +153,7 @@ def test_odd_versions_checkpoints_and_reasons_get_the_same_answers(team: Pair) -
 
 
 @pytest.mark.parametrize("key", KEYS)
-def test_inv_cr_1_any_idempotency_key_works_through_a_member(team: Pair, key: str) -> None:
+def test_inv_cr_1_any_valid_idempotency_key_works_through_a_member(team: Pair, key: str) -> None:
     """The signed headers between hubs allow only plain characters. A key with other characters must still work."""
 
     async def turn() -> None:

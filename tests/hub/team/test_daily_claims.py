@@ -319,7 +319,7 @@ def test_a_hub_of_an_earlier_release_goes_on_locking(box, tmp_path, old_role):
 
 
 @on("lock-member", "warn-member")
-def test_undoing_a_commit_is_refused_in_a_file_that_a_colleague_holds(machines):
+def test_an_agent_cannot_undo_a_commit_in_a_file_that_a_colleague_holds(machines):
     here, there = machines
     agent = SimulatedAgent.started(here)
     agent.append("src/a.py")
