@@ -25,7 +25,7 @@ synapse-git agents install claude
 
 
 @pytest.mark.parametrize("layout", LAYOUTS)
-def test_a_branchs_whole_workflow_works_with_explicit_bare_repositories(box, layout):
+def test_branches_are_created_landed_and_tidied_without_git_dir_discovery(box, layout):
     seed = box.init("seed")
     box.cwd = seed.parent
     box.done("git", "config", "--global", "safe.bareRepository", "explicit")
