@@ -139,6 +139,7 @@ def test_claims_outlast_joining_a_restore_and_a_changed_remote(hosts, tmp_path):
 
 
 def test_claims_survive_joining_from_outside_the_repository_and_moving_it(hosts):
+    """The repository is configured for the team's namespace before its machine joins."""
     a, b, stack = hosts
     b.done("git", "config", "synapse.namespace", NAMESPACE)
     machine = Machine(b, stack)

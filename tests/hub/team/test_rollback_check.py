@@ -59,9 +59,8 @@ def test_inv_mh_1_a_rolled_back_owner_grants_nothing_until_it_is_imported(tmp_pa
             with started(earlier, team) as owner:
                 _refused(await team.b.claim("more", "lib"))
                 _refused(await owner.claim("mine", "src", agent="ana"))
-                assert (
-                    owner.rig.answer(take("t", "ana", ("src",)))["task_id"] == "t"
-                )  # claims outside the team still work
+                # Claims outside the team still work.
+                assert owner.rig.answer(take("t", "ana", ("src",)))["task_id"] == "t"
                 # It refuses its feed too, so the member does not conclude that the forgotten claims have ended.
                 feed = await team.b.team.client("a").ask("GET", "/v2/team/feed", {}, deadline_s=5.0)
                 assert feed.reason == "JOURNAL_UNAVAILABLE"

@@ -223,7 +223,7 @@ BROKEN: dict[type[World], int] = {
 @long_only
 @pytest.mark.parametrize("kind", BROKEN, ids=lambda kind: kind.__name__)
 def test_the_simulation_detects_each_removed_safeguard(kind: type[World]) -> None:
-    """Otherwise it would prove nothing that the real protocol passes."""
+    """A simulation that missed these bugs would prove nothing about the real protocol."""
     known = BROKEN[kind]
     assert violates(kind, range(known, known + 1), STEPS) is not None or violates(kind, range(MOST), STEPS) is not None
 

@@ -42,7 +42,7 @@ class Timed(NamedTuple):
 def timed(box: Box, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Timed]:
     """A team whose owner seems to have started a minute ago.
 
-    The parameter "every" fakes all clocks, not only the wall's.
+    The parameter "every" fakes all clocks, not only the wall clock.
     """
     every = request.param == "every"
     upstream = origin(box)
