@@ -140,6 +140,7 @@ rm f; git checkout f; touch -t 202001010000 f; git update-index --refresh
 
 
 def test_a_filtered_submodule_file_can_be_committed_but_not_undone(box):
+    """The commit applies the submodule's clean filter."""
     root = box.cwd = box.init("outer")
     box.done("synapse-git", "install")
     box.done("synapse-git", "agents", "install", "claude", "--user")

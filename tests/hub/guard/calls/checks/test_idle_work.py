@@ -190,7 +190,7 @@ def commit_twice(writer):
     writer.play_turn("commit", [f"echo {name} >{name} && git add {name} && git commit -qm {name}" for name in "xy"])
 
 
-def test_one_approval_squashes_the_holders_commits_and_it_is_notified(box, writer, reviewer):
+def test_a_squash_needs_one_approval_and_the_commits_holder_is_notified(box, writer, reviewer):
     commit_twice(writer)
     done = insist(reviewer, "git reset -q --soft HEAD~2 && git commit -qm both")
     assert done.ok and 'rewrite its commits "y", "x"' in done.question
@@ -253,7 +253,7 @@ def test_an_approval_about_lines_does_not_cover_dropping_a_commit(box, writer, r
     assert box.done("git", "log", "-2", "--format=%s").split() == ["y", "x"]
 
 
-def test_moving_the_holders_file_is_not_blamed_and_commits_separately(box, writer, reviewer):
+def test_the_mover_of_the_holders_file_is_not_blamed_and_commits_only_the_move(box, writer, reviewer):
     moved = reviewer.run("git mv src/a.py src/moved.py")
     assert moved.ok and "Take it back" not in moved.told + reviewer.heard_by_next_call()
     assert reviewer.run("synapse-git commit -m move").decision is Decision.ALLOW

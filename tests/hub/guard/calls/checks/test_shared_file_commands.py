@@ -134,7 +134,7 @@ def test_imports_that_a_tool_merges_keep_their_writers(box, repo, pair):
 
 
 @pytest.mark.parametrize("discard", ["synapse-git undo claude-1", "git checkout -q ."])
-def test_discarded_lines_that_a_script_rewrites_belong_to_the_new_agent(box, pair, discard):
+def test_discarded_lines_belong_to_the_agent_whose_script_adds_them_again(box, pair, discard):
     one, two = pair
     script = "printf 'if not path:\\n    return 0\\n' >>src/a.py"
     one.run(script)
