@@ -42,7 +42,7 @@ def test_each_session_needs_approval_and_cannot_change_the_others_lines(box, cla
     assert "SCOPE_CONFLICT" in second.run("git commit -qam both", check=False).text
 
 
-def test_an_agent_is_not_warned_of_refusals_because_of_the_users_claim(box, claude):
+def test_the_users_claim_does_not_make_an_agent_hear_of_refusals(box, claude):
     claim(box)
     agent = claude("one")
     agent.run("git switch -c rewrite")

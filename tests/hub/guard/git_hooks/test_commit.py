@@ -246,7 +246,8 @@ def test_a_shared_claim_applies_in_every_worktree(box: Box, repo: Path) -> None:
         refused(box.git("commit", "-qam", "x", agent="ana", cwd=cwd), "src/b.py")
 
 
-def test_the_index_in_git_index_file_is_the_one_checked(box: Box, held: Path) -> None:
+def test_an_index_chosen_through_the_environment_is_the_one_checked(box: Box, held: Path) -> None:
+    """GIT_INDEX_FILE names the index that Git commits."""
     elsewhere = {"GIT_INDEX_FILE": str(held.parent / "index")}
     box.done("git", "read-tree", "HEAD", env=elsewhere)
     _edit(box, "src/b.py", "src/a.py")
