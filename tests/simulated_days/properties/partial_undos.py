@@ -47,7 +47,10 @@ def check_place(day: Day, act: Act, turn: Turn, path: str, chosen: Marks) -> Non
 
 
 def check_file_count(day: Day, act: Act, most: int) -> None:
-    """Check that at most ``most`` files changed. A move changes several paths, so it may exceed a limit above 0."""
+    """Check that at most ``most`` files changed.
+
+    A move changes several paths, so an act that moves lines may exceed the limit, unless the limit is 0.
+    """
     if len(act.paths) > most and not (most and act.moved):
         day.fail("an undo took more than was chosen", ", ".join(sorted(act.paths)), act.said)
 
