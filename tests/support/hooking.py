@@ -25,7 +25,10 @@ SHELLS = [shell for shell in ("dash", "bash", "bash --posix", "busybox sh") if s
 
 
 def wait_long_at_the_pipe(hook: Path) -> None:
-    """Make the hook wait 30 seconds for the hub's answer on the pipe. On a busy machine, one may not be enough."""
+    """Make the hook wait 30 seconds for the hub's answer on the pipe.
+
+    On a busy machine, the usual one second may not be enough.
+    """
     hook.write_bytes(hook.read_bytes().replace(b" sleep 1 >&5", b" sleep 30 >&5"))
 
 
