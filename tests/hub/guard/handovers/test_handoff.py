@@ -147,7 +147,7 @@ def test_a_claim_that_ends_automatically_keeps_its_checkpoint(box, repo, claude,
     assert box.done(*advice(box.done("synapse-git", "status", "basket"), "checkpoint").split()).strip() == "42"
 
 
-def test_a_waiting_agent_is_advised_how_to_commit_an_ended_holders_files(box, agents):
+def test_another_agent_is_advised_how_to_commit_an_ended_holders_files(box, agents):
     first, standby = agents
     first.run("synapse-git claim src -t basket")
     first.write("src/new.txt")
@@ -158,7 +158,7 @@ def test_a_waiting_agent_is_advised_how_to_commit_an_ended_holders_files(box, ag
     assert box.done("git", "status", "--porcelain") == ""
 
 
-def test_commit_of_an_ended_recipient_includes_the_givers_lines(box, agents, claude):
+def test_committing_an_ended_recipients_work_includes_the_givers_lines(box, agents, claude):
     giver, taker = agents
     giver.write("src/a.py", "def gross(x):\n    return x\n")
     giver.run(f"synapse-git claim src -t basket && synapse-git handoff {taker.name}")

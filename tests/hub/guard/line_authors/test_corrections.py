@@ -167,7 +167,7 @@ def test_a_later_session_commits_a_turn_with_its_corrections(box, agent, how):
     assert "# the user:" in morning.run("synapse-git diff").text
 
 
-def test_a_correction_line_deleted_by_the_agent_leaves_the_users_diff(box, agent):
+def test_a_correction_line_deleted_by_the_agent_is_not_in_the_users_diff(box, agent):
     save(box, NOTE + BASE + FUNCTION.replace("return text[:20]", "words = os.fspath(0)\n    yield from words"))
     assert "has replaced lines of yours in cut.py (at line 8)" in prompt(agent)
     agent.edit("cut.py", "    yield from words\n", "")

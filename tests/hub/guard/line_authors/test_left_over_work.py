@@ -65,6 +65,7 @@ def test_a_script_that_discards_left_over_work_is_reported(box, morning):
     ("discard", "is_reported"), [("""perl -e 'system "git", "clean", "-fdq"'""", True), ("rm src/scratch.py", False)]
 )
 def test_a_script_that_discards_an_ended_sessions_reset_commit_is_reported(box, repo, claude, discard, is_reported):
+    """A reset has turned that commit into uncommitted work. Removing a file by name is not reported."""
     evening = claude("evening")
     evening.append("src/scratch.py", "experiment = 1")
     evening.run(COMMIT_ALL)
