@@ -110,7 +110,7 @@ def test_a_commit_in_a_former_worktrees_folder_is_refused_once(box, repo):
     assert place in SimulatedAgent.started(box, repo / "trees/one").heard()
 
 
-def test_a_cd_causes_a_notice_only_for_a_new_checkout(box, repo):
+def test_a_cd_causes_a_notice_only_for_a_checkout_new_to_the_agent(box, repo):
     other = repo.with_name(f"{repo.name}-other")
     sh(box, repo, f"git worktree add -q {other} side")
     agent = SimulatedAgent.started(box, repo)

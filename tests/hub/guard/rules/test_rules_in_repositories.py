@@ -155,6 +155,7 @@ def test_an_index_staged_by_an_agent_is_not_the_users_choice(box, repo):
 
 @reads_advice
 def test_the_users_later_lines_are_committed_but_earlier_ones_need_approval(box, repo):
+    """The user's lines count as later or earlier than the agent's edit of the same file."""
     agent = SimulatedAgent(box, repo)
     assert agent.run("echo agent >>src/a.py").ok
     sh(box, repo, "echo later >>src/a.py")

@@ -119,6 +119,7 @@ def test_head_in_a_new_worktree_is_the_commit_at_which_it_starts(box, repo, prop
 
 
 def test_a_command_wrapped_by_with_or_session_run_is_still_judged(box, repo):
+    """The wrappers are `synapse-git with` and `synapse-git session run`."""
     sh(box, repo, "echo mine >>src/b.py")
     agent = SimulatedAgent(box, repo)
     for starter in ("with db", "--json with --slots 2 db --", "session run --agent ana", "-C . session run --"):
