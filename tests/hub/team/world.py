@@ -238,7 +238,7 @@ class Edge(Machine):
 class World:
     """The simulation. All random choices come from ``chance``.
 
-    Subclasses each break one rule, to show that the simulation notices. See `BROKEN` in the tests.
+    The subclasses in `BROKEN` (test_simulation.py) each break one rule, to show that the simulation notices.
     """
 
     # The largest drift between two clocks that the product allows for. The simulation always uses this worst case.

@@ -183,7 +183,7 @@ def edited(box, repo):
         "git clean -ffdx",
     ],
 )
-def test_a_discard_in_a_dormant_worktree_is_refused(edited, command):
+def test_the_guard_stops_a_discard_that_names_a_dormant_worktree(edited, command):
     agent, _ = edited
     assert "src/a.py" in agent.dry_run(command).refusal
 
