@@ -78,7 +78,7 @@ def test_inv_cr_2_a_handoff_moves_everything_at_once(tmp_path: Path) -> None:
 
 
 def test_inv_cr_2_a_handoff_is_refused_if_it_would_create_an_overlap(tmp_path: Path) -> None:
-    """The giver's other claim counts as a conflict. A handoff to oneself is invalid."""
+    """The giver's other claim counts as a conflict, but the recipient's own do not. A self-handoff is invalid."""
     with running(tmp_path) as rig:
         rig.answer(take("t1", "ana", ("src",)))
         rig.answer(take("t2", "ana", ("src/a",)))
