@@ -247,7 +247,7 @@ def test_the_ask_setting_also_applies_to_merges_with_plain_git(project, is_track
     agent.exit()
 
 
-def test_an_agent_lands_by_pull_request_without_approval(project, remote):
+def test_an_agent_opens_a_pull_request_for_its_own_work_without_approval(project, remote):
     """The agent is advised of `land --pr` at its start, and is notified in plain text if the tests fail."""
     project.sh("git config synapse.land.by pr; git config synapse.land.agents ask; git worktree add -q --detach ../one")
     project.tests("test ! -e bad.py")

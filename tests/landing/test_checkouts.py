@@ -23,7 +23,7 @@ def test_the_plan_names_a_file_that_is_in_the_way(project):
     assert "src/a.py (yours)" in note
 
 
-def test_a_failure_reports_files_that_the_tests_changed_and_that_main_fails_too(project):
+def test_a_failure_names_files_changed_by_the_tests_and_says_if_main_fails_too(project):
     one = project.branch("one")
     project.tests("echo formatted >src/a.py; false")
     found = project.outcome("one")
@@ -31,7 +31,7 @@ def test_a_failure_reports_files_that_the_tests_changed_and_that_main_fails_too(
     assert found["fix"].startswith("Fix main") and project.status(one) == "## one\n M src/a.py"
 
 
-def test_submodules_are_updated_for_the_tests_on_main_and_after_a_rollback(project):
+def test_submodules_are_updated_before_the_tests_after_landing_and_after_a_rollback(project):
     library = project.box.init(str(project.root.parent / "library"))
     submodule = "git -c protocol.file.allow=always submodule -q"
     project.commit(f"{submodule} add {library} lib")

@@ -1,4 +1,4 @@
-"""`land` survives being killed, Ctrl-C, and a killed hub, at the start of any Git command or test run."""
+"""A landing is interrupted as a Git command or a test run begins: by Ctrl-C, or by killing `land` or the hub."""
 
 import re
 import shutil

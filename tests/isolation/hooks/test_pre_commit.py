@@ -157,7 +157,7 @@ def test_another_writers_change_excludes_only_the_output_of_its_package(repo):
 
 
 def test_a_hook_gets_the_users_untracked_files_except_code(repo):
-    """Configuration files and code listed in .worktreeinclude are copied. An agent's untracked file is not."""
+    """Code is copied only if it is configuration or listed in .worktreeinclude. An agent's new file is not copied."""
     for path in ("new/words.txt", "new/rules.json", "new/eslint.config.js", "new/draft.py", "new/check.py"):
         repo.write("you", path, "1\n")
     repo.write("bob", "new/notes.txt", "1\n")
@@ -278,7 +278,7 @@ def test_a_hook_run_neither_counts_as_a_test_run_nor_invalidates_one(repo):
     assert repo.box.synapse(*tested).code == 0
 
 
-def test_the_pre_commit_framework_never_stashes_other_writers_changes(repo):
+def test_the_pre_commit_framework_leaves_other_writers_changes_in_the_checkout(repo):
     """This holds for its commit-msg hook as well as for its pre-commit hook."""
     entry = f"""sh -c 'grep "by bob" "{repo.root}/a" >>~/seen'"""
     check = {"id": "read", "name": "read", "language": "system", "entry": entry, "require_serial": True}
