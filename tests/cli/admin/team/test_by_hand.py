@@ -7,7 +7,7 @@ from pathlib import Path
 from tests.hub.team.hosts import NAMESPACE, Host, free_port, invite, join, origin
 from tests.support.waiting import until
 
-PAGE = Path(__file__).resolve().parents[4] / "README.md"
+PAGE = Path(__file__).resolve().parents[4] / "docs/reference/settings.md"
 REMOTE = "git@example.com:acme/api.git"
 OWNED = f'id = "server"\n[namespaces."{NAMESPACE}"]\nowner = "server"\nremotes = ["{REMOTE}"]\n'
 
