@@ -328,7 +328,7 @@ def test_each_agent_takes_back_its_own_stash(box: Box, repo: Path) -> None:
     one, two = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
     for agent, path in ((one, "src/a.py"), (two, "src/b.py")):
         assert agent.write(path).ok and agent.run(f"git stash push -- {path}").ok
-    assert one.run(one.dry_run("git stash pop").reason.partition("Yours:")[2].splitlines()[0]).ok
+    assert one.run(one.dry_run("git stash pop").reason.partition("To pop your own stash:")[2].splitlines()[0]).ok
     assert (repo / "src/a.py").read_text() == "mine\n"
     assert "is working on" in two.write("src/a.py", check=False).refusal
 
@@ -407,7 +407,7 @@ def test_the_users_stash_is_protected_from_pop_drop_and_clear(box: Box, repo: Pa
         assert "git stash apply stash@{0}" in agent.dry_run(command).reason
     assert agent.dry_run("git stash apply").reason == agent.dry_run("git stash list").reason == FREE
     assert agent.write("src/b.py").ok and agent.run("git stash -q").ok
-    assert "Yours:  git stash drop stash@{0}" in agent.dry_run("git stash clear").reason
+    assert "To drop your own stash:  git stash drop stash@{0}" in agent.dry_run("git stash clear").reason
     assert agent.run("git stash pop -q").ok
 
 
@@ -841,7 +841,7 @@ def test_a_file_staged_by_mistake_during_a_conflict_survives(box: Box, repo: Pat
     ended = agent.run(f"! {end} 2>.git/said", check=False)
     assert ended.refusal or ended.ok
     refused = ended.refusal or (repo / ".git/said").read_text()
-    (way,) = [line.partition(":")[2] for line in refused.splitlines() if line.startswith("Unstage it")]
+    (way,) = [line.partition(":")[2] for line in refused.splitlines() if line.startswith("Unstage that work")]
     assert agent.run(way).ok and agent.run(end).ok
     assert box.done("git", "status", "--porcelain", cwd=repo) == "?? notes.txt\n"
 

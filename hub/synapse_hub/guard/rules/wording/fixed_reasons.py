@@ -153,7 +153,7 @@ def main_amend(command: str, amend: MainAmend) -> Explanation:
         git = "git" if amend.place.is_current else f"git -C {texts.shell(amend.place.root)}"
         go_on = f"GIT_EDITOR=true {git} {amend.operation} --continue"
         return Explanation(reason, (f"To commit a resolved conflict, stage the files. Then:  {go_on}",))
-    return Explanation(reason, ("If a hook has stopped your commit, it was never made. Commit without --amend.",))
+    return Explanation(reason, ("If a hook stopped your commit, you have nothing to amend. Commit without --amend.",))
 
 
 def pruned_worktree(command: str, pruned: PrunedWorktree) -> Explanation:
@@ -223,14 +223,14 @@ def setting(command: str, forbidden: Setting) -> Explanation:
         return Explanation(reason, ("For a bare copy:  git clone --bare . ../NAME.git",))
     reason = f"{command} would change {texts.safe(key)} for all worktrees, and so for everybody's commits."
     assignment = texts.shell(f"{key}={value or 'VALUE'}")
-    return Explanation(reason, (f"For one command:  git -c {assignment} commit",))
+    return Explanation(reason, (f"To set it for one commit:  git -c {assignment} commit",))
 
 
 def privileged(command: str, forbidden: Privileged) -> Explanation:
     match forbidden.effect.verb:
         case "comment":
             way = "To tell another agent something:  synapse-git send --to AGENT TEXT"
-            return Explanation(f"{command} speaks for the user.", (way,))
+            return Explanation(f"{command} speaks for the user, so agents may not run it.", (way,))
         case "allow" | "seen":
             reason = f"{command} is for the user to type, in a terminal of their own."
             return Explanation(reason, (advice.users_command(forbidden.effect),))
@@ -241,7 +241,8 @@ def privileged(command: str, forbidden: Privileged) -> Explanation:
 def foreign_worktree(command: str, foreign: ForeignWorktree) -> Explanation:
     if command == "synapse-git prepare":
         reason = f"{command} would write into {foreign.root}, where the user or another agent works."
-        return Explanation(reason, (f"You work in {foreign.home}. If that is a linked worktree:  synapse-git prepare",))
+        way = f"You work in {foreign.home}. If that is a linked worktree, prepare it:  synapse-git prepare"
+        return Explanation(reason, (way,))
     reason = f"{foreign.path} is in another worktree. You work in {foreign.home}: edit {foreign.same} instead."
     way = f"If you were asked to work there, run this first, in a call of its own:  cd {texts.shell(foreign.root)}"
     return Explanation(reason, (way,))
@@ -249,8 +250,8 @@ def foreign_worktree(command: str, foreign: ForeignWorktree) -> Explanation:
 
 def checked_out_branch(command: str, moved: CheckedOutBranch) -> Explanation:
     reason = (
-        f"{moved.branch} is checked out in {moved.root}. {command} would leave its files and index behind, "
-        "and the next commit there would revert the change."
+        f"{moved.branch} is checked out in {moved.root}. {command} would not update its files and index, "
+        "so the next commit there would revert the change."
     )
     return Explanation(reason, tuple(advice.fast_forward(moved)))
 
@@ -263,7 +264,10 @@ def damage(command: str, damaged: Damage) -> Explanation:
         case "agent hooks":
             reason = f"{command} would remove {path}, which holds the guard's agent hooks."
             folder = texts.shell(os.path.basename(os.path.dirname(damaged.path)))
-            way = f"Leave it out:  -e {folder}" if command == "git clean" else "To check them:  synapse-git doctor"
+            if command == "git clean":
+                way = f"Leave it out with this option:  -e {folder}"
+            else:
+                way = "To check them:  synapse-git doctor"
         case "live lock":
             reason = f"{command} would remove {path}, which a running Git command holds."
             way = f"Wait for it:  while [ -e {texts.shell(damaged.path)} ]; do sleep 1; done"

@@ -224,16 +224,16 @@ def _ways_for_others_work(
         return [leave_it, finish] if may_name else [leave_it]
     if change.operation.way_out and (unrelated := [path for path in others if path not in change.brought]):
         unstage = f"{_git(change, unrelated)} reset --quiet -- {as_arguments(unrelated, _MAX_PATHS_FOR_AGENTS)}"
-        return [f"Unstage it, and go on without adding it again:  {unstage}"]
+        return [f"Unstage that work, and go on without adding it again:  {unstage}"]
     if change.operation.way_out:
-        warning = f"The {operation} has changed it too, and unstaging it would take that out."
-        return [warning, f"To include their edit, name it:  {add_by_name}"] if may_name else [warning]
+        warning = f"Unstaging those files would also drop the {operation}'s changes to them."
+        return [warning, f"To include their edit, name the files:  {add_by_name}"] if may_name else [warning]
     unclaimed = [path for path in change.listed if path not in held]
     commit_all = _commit(unclaimed, change) if len(unclaimed) <= _MAX_PATHS_FOR_AGENTS else add_by_name
     if change.index_file.endswith("/index") and not held and any(path in change.unstaged for path in others):
         refresh = add_by_name.replace(" add -- ", " add --refresh -- ", 1)
         commit_all = f"{refresh}; {git_commit(_git(change), change.options)}"  # Commits only what is already staged.
-    return [f"If you were asked to commit it too, name it:  {commit_all}"] if may_name else []
+    return [f"If you were asked to commit it too, name its files:  {commit_all}"] if may_name else []
 
 
 def refused_revert(reverted: Reverted, root: str) -> Explanation:

@@ -114,7 +114,7 @@ def before_wait(reader: RefusedAgent, holder: str, wait: str) -> list[str]:
     An agent that can wait in this way is not told to turn to the user.
     """
     if reader.actors.is_idle(holder):
-        return [f"{_will_not_answer(holder)} The user sees it when you wait.", wait, takeover(holder)]
+        return [f"{_will_not_answer(holder)} If you wait, the user will see that.", wait, takeover(holder)]
     return [*about_name(reader, holder), wait]
 
 

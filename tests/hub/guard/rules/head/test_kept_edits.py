@@ -186,7 +186,7 @@ def test_an_ignored_program_is_build_output_but_a_script_or_data_is_not(box, age
 def test_advice_names_the_other_checkout_and_the_users_command(box, agent):
     prompt_after(agent, "git worktree add -q ../other; cd ../other; put 15 mine; git stash -q")
     refusal = agent.dry_run("git -C ../other stash drop").refusal
-    sh(box, refusal.partition("leave the entry:  ")[2].splitlines()[0])
+    sh(box, refusal.partition("keep it in the stash:  ")[2].splitlines()[0])
     assert "+mine" in sh(box, "git -C ../other diff")
     refusal = agent.dry_run("git config synapse.land.test 'make test'").refusal
     sh(box, refusal.partition("Ask the user to run: ")[2].splitlines()[0])
