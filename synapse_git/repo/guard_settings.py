@@ -347,17 +347,31 @@ def _normalized(key: str) -> str:
 def _unknown_keys_warning(path: str, unknown: Sequence[str]) -> str:
     if not unknown:
         return ""
-    names = texts.few([texts.safe(key) for key in unknown])
     if any(_normalized(key.rpartition(".")[2]) in ("namespace", "namespaces") for key in unknown):
+        names = texts.few([texts.safe(key) for key in unknown])
         return (
-            f"{path}: this release ignores {names}. This file cannot set up a team. "
+            f"{path}: synapse-git ignores {names}. This file cannot set up a team. "
             "To start one: synapse-git team init NAMESPACE    To join one: synapse-git team join URL"
         )
-    warning = f"{path}: this release ignores {names}, which a newer one may know. Upgrade synapse-git"
+    misplaced, git_keys, unrecognised = [], [], []
     for key in unknown:
         if setting := settings.ALL.get(f"synapse.{_normalized(key)}"):
-            return f"{warning}, or set {setting.key} in Git's configuration instead"
-    return warning
+            misplaced.append(texts.safe(key))
+            git_keys.append(setting.key)
+        else:
+            unrecognised.append(texts.safe(key))
+    sentences = []
+    if misplaced:
+        sentences.append(
+            f"synapse-git ignores {texts.few(misplaced)} in this file. "
+            f"Use `git config` to set {texts.few(git_keys)} instead"
+        )
+    if unrecognised:
+        sentences.append(
+            f"synapse-git ignores {texts.few(unrecognised)}, which it does not know. "
+            "Upgrade synapse-git if the file was written for a newer release, or else check the spelling"
+        )
+    return f"{path}: {'. '.join(sentences)}"
 
 
 def _load(path: str) -> dict[str, object]:
