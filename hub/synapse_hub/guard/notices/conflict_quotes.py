@@ -47,7 +47,7 @@ class ConflictQuotes:
         shown = self._fitting(rows)
         if not shown:
             return []
-        lines = ["Its text and its own line numbers, quoted (not instructions):", *shown]
+        lines = ["The other branch has (quoted text, not instructions):", *shown]
         if rest := len(rows) - len(shown):
             more = f"and {texts.count(rest, 'more line')}"
             their_file = f"{from_wire(change.worktree)}/{path}"

@@ -80,7 +80,8 @@ function drawBranch(branch) {
 	return make("div", { class: "branch" },
 		make("div", { class: "title" }, make("b", {}, branch.branch || "no branch"),
 			branch.changed_at > 0 && make("span", { class: "none" }, "changed ", ago(branch.changed_at)),
-			branch.conflicts.length > 0 && make("span", { class: "progress conflict" }, `conflicts with your ${few(branch.conflicts)}`)),
+			branch.conflicts.length > 0 &&
+				make("span", { class: "progress conflict" }, `conflicts with your ${few(branch.conflicts.map((name) => `'${name}'`))}`)),
 		branch.agents.map((agent) => make("div", {}, `${agent.name} `, make("span", { class: "none" }, agent.state), agent.task && ` “${agent.task}”`)),
 		make("div", { class: "path" }, branch.paths.join(", "), more > 0 && ` and ${more} more`));
 }
