@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Mapping
+from collections import Counter
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import Any
+from typing import Any, NamedTuple
 
 import click
 
@@ -48,6 +49,34 @@ _SCRATCH_FILES = (
 )
 
 
+class _KeptFiles(NamedTuple):
+    """Our files that stay in a repository's Git directories.
+
+    Attributes:
+        why: the reason, or '' if only copies of unfinished work stay.
+        for_claims: true if the reason is that something is still claimed there.
+    """
+
+    paths: Sequence[str] = ()
+    why: str = ""
+    for_claims: bool = False
+
+
+class _Removal(NamedTuple):
+    """The result of uninstalling in one repository.
+
+    Attributes:
+        report: the JSON document.
+        places: names the checkout and its submodules.
+        notes: lines about other tools' hooks and running commands.
+    """
+
+    report: dict[str, Any]
+    places: str
+    kept: _KeptFiles
+    notes: list[str]
+
+
 @command()
 @click.option("--all", "everywhere", is_flag=True, help="From all repositories, and from your agents' settings.")
 def uninstall(context: Context, everywhere: bool) -> int:
@@ -59,7 +88,8 @@ def uninstall(context: Context, everywhere: bool) -> int:
     if everywhere:
         return _uninstall_everywhere(context)
     setup_scope.mark(context.env, context.checkout.outer.common_dir, LeftAlone.UNINSTALLED)
-    context.answer(*_uninstall_here(context))
+    removal = _uninstall_here(context)
+    context.answer(removal.report, "\n".join(_describe_one(removal)))
     return 0
 
 
@@ -74,20 +104,19 @@ def _uninstall_everywhere(context: Context) -> int:
     if hub_failure:
         failed.append(f"the guard in other repositories, which only the hub can list: {hub_failure}")
     waiting_hooks.dismiss(context.hub)
-    lines = [f"{report['name']}: hooks removed from {repo_paths.show(report['file'])}" for report in agents]
-    repositories = []
+    removals = []
     for root in roots:
         repo_context = Context(context.env)
         repo_context.directory_option = root
         try:
-            report, summary = _uninstall_here(repo_context)
+            removal = _uninstall_here(repo_context)
         except (SynapseError, OSError) as error:
             failed.append(f"{repo_paths.show(root)}: {error}")
             continue
         # The worktrees of a repository share their hooks, so only the first of them reports a change.
-        if report["changed"]:
-            repositories.append(report)
-            lines.append(summary)
+        if removal.report["changed"]:
+            removals.append(removal)
+    lines = [*_describe_agents(agents, roots), *_describe_all(removals, context.env)]
     try:
         if help_files.uninstall(context.env):
             lines.append("removed the manual page and completion")
@@ -95,13 +124,14 @@ def _uninstall_everywhere(context: Context) -> int:
         failed.append(f"{error.filename}: {error.strerror}")
     try:
         if _delete_prompts(context.env):
-            lines.append("deleted the kept prompts. An edit history still has the first words of each")
+            lines.append("deleted your stored prompts. Only their first words stay, in the edit history")
     except OSError as error:
         failed.append(f"{error.filename}: {error.strerror}")
     lines += [f"NOT removed: {failure}" for failure in failed]
     plugin = PLUGIN if agent_hooks.leaves_plugin(context.env) else ""
     if plugin:
         lines.append(f"Only Claude Code can remove our plugin. If you installed it: claude plugin uninstall {plugin}")
+    repositories = [removal.report for removal in removals]
     document = {"agents": agents, "repositories": repositories, "failed": failed, "plugin": plugin}
     context.answer(document, "\n".join(lines) or "there were no hooks of ours: nothing to do")
     if hub_failure:
@@ -111,6 +141,67 @@ def _uninstall_everywhere(context: Context) -> int:
         with suppress(SynapseError):  # not essential, since the note above already mentions teams
             _warn_of_teams(context)
     return EXIT_REFUSED if failed else 0
+
+
+def _describe_one(removal: _Removal) -> list[str]:
+    """Return the lines that `uninstall` prints for a single repository."""
+    report, kept = removal.report, removal.kept
+    if report["changed"]:
+        lines = [f"uninstalled in {removal.places}. To undo this: synapse-git install"]
+    else:
+        lines = [f"there were no hooks of ours in {report['root']}: nothing to do"]
+    lines += removal.notes
+    if kept.paths:
+        lines.append(f"kept: {', '.join(map(repo_paths.show, kept.paths))}")
+        lines.append(kept.why or "copies of unfinished work are in it: synapse-git recover. Remove it if you need none")
+    if report["history"]:
+        erase = f"rm -r {texts.shell(report['history'])}"
+        lines.append(f"The edit history stays for `synapse-git recover`. To erase it: {erase}")
+    return lines
+
+
+def _describe_agents(reports: Sequence[Mapping[str, Any]], roots: Sequence[str]) -> list[str]:
+    """Say from which settings the agents' hooks were removed. Files in the checkouts ``roots`` are only counted."""
+    lines, in_checkouts = [], Counter[str]()
+    prefixes = tuple(f"{root}/" for root in roots)
+    for report in reports:
+        if report["file"].startswith(prefixes):
+            in_checkouts[report["name"]] += 1
+        else:
+            lines.append(f"{report['name']}: hooks removed from {repo_paths.show(report['file'])}")
+    for name, number in in_checkouts.items():
+        lines.append(f"{name}: hooks removed from {texts.count(number, 'settings file')} in your repositories")
+    return lines
+
+
+def _describe_all(removals: Sequence[_Removal], env: Mapping[str, str]) -> list[str]:
+    """Return a line for each repository, and then say once what stays. The JSON document has the paths."""
+    lines, with_claims, with_copies = [], [], []
+    for removal in removals:
+        lines += [f"uninstalled in {removal.places}", *removal.notes]
+        kept, root = removal.kept, removal.report["root"]
+        if not kept.paths:
+            continue
+        if kept.for_claims:
+            with_claims.append(os.path.basename(root))
+        elif kept.why:
+            lines.append(f"  kept our files in its Git directory: {kept.why}")
+        else:
+            with_copies.append(os.path.basename(root))
+    if with_claims:
+        lines.append(
+            f"Claims remain in {output.listed(with_claims, most=len(with_claims))}, so a few of our files stay in .git. "
+            "Once the claims end, run this there: synapse-git uninstall"
+        )
+    if with_copies:
+        lines.append(
+            f"Copies of unfinished work stay in .git in {output.listed(with_copies, most=len(with_copies))}. "
+            "To list them, run this there: synapse-git recover"
+        )
+    if any(removal.report["history"] for removal in removals):
+        erase = f"rm -r {texts.shell(location.base_folder(env))}"
+        lines.append(f"The edit history stays for `synapse-git recover`. To erase it for all repositories: {erase}")
+    return lines
 
 
 def _warn_of_teams(context: Context) -> None:
@@ -155,8 +246,8 @@ def _guarded_roots(context: Context) -> tuple[list[str], SynapseError | None]:
     return [root for root in dict.fromkeys(roots) if os.path.lexists(f"{root}/.git")], failure
 
 
-def _uninstall_here(context: Context) -> tuple[dict[str, Any], str]:
-    """Remove the guard from the current repository. Return the result as a JSON document and as text."""
+def _uninstall_here(context: Context) -> _Removal:
+    """Remove the guard from the current repository."""
     here = context.checkout
     report = in_submodules_too(context, here, _remove_hooks)
     with suppress(CheckoutError):
@@ -170,21 +261,14 @@ def _uninstall_here(context: Context) -> tuple[dict[str, Any], str]:
         except (HubUnreachable, Refused) as error:
             output.message(f"note: could not notify the hub: {error}")
     # Claims in a submodule use the IDs of its superproject, so uninstalling from a submodule must keep the IDs.
-    kept, why = _forget_ids(context, here) if here.outer is here else ([], "")
-    summary = f"there were no hooks of ours in {here.root}: nothing to do"
-    if report["changed"]:
-        summary = f"uninstalled in {places(here, report)}. To undo this: synapse-git install"
-    summary = "\n".join([summary, *stranded_hooks(report)])
-    if kept:
-        why = why or "copies of unfinished work are in it: synapse-git recover. Remove it if you need none"
-        summary += f"\nkept: {', '.join(map(repo_paths.show, kept))}\n{why}"
+    kept = _forget_ids(context, here) if here.outer is here else _KeptFiles()
+    notes = stranded_hooks(report)
     if in_use := private_copies.remove_all(context.env, here.common_dir):
-        summary += f"\nCommands still run in these copies of `alone`, which stay: {output.listed(in_use)}"
+        notes.append(f"Commands still run in these copies of `alone`, which stay: {output.listed(in_use)}")
     history = location.folder(context.env, here.outer.common_dir)
     history = history if location.exists(history) else ""
-    if history:
-        summary += f"\nThe edit history stays for `synapse-git recover`. To erase it: rm -r {texts.shell(history)}"
-    return report | {"root": here.root, "kept": kept, "history": history}, summary
+    document = report | {"root": here.root, "kept": list(kept.paths), "history": history}
+    return _Removal(document, places(here, report), kept, notes)
 
 
 def _remove_hooks(root: str, env: Mapping[str, str]) -> dict[str, Any]:
@@ -203,15 +287,13 @@ def _remove_hooks(root: str, env: Mapping[str, str]) -> dict[str, Any]:
     return report
 
 
-def _forget_ids(context: Context, here: Checkout) -> tuple[list[str], str]:
+def _forget_ids(context: Context, here: Checkout) -> _KeptFiles:
     """Delete our IDs and scratch files from the repository's Git directories, unless they are still needed.
 
     Claims refer to a worktree or repository by these IDs, so the files stay while anything is claimed here.
-
-    Returns:
-        The paths that remain, and the reason why the files were kept, or ''.
     """
     git_dirs, why = checkout.all_git_dirs(here.common_dir), ""
+    claims = []
     try:
         trees = {f"wt:{tree_id}" for git_dir in git_dirs if (tree_id := checkout_ids.lookup(git_dir, "worktree"))}
         project = f"local:{checkout_ids.lookup(here.common_dir, 'repository')}"
@@ -235,7 +317,7 @@ def _forget_ids(context: Context, here: Checkout) -> tuple[list[str], str]:
             os.rmdir(f"{git_dir}/{checkout_ids.FOLDER}")
     candidates = [f"{git_dir}/{checkout_ids.FOLDER}" for git_dir in git_dirs]
     candidates += [checkout_ids.copies(git_dir, name)[1] for git_dir in git_dirs for name in _IDS]
-    return [path for path in candidates if os.path.lexists(path)], why
+    return _KeptFiles([path for path in candidates if os.path.lexists(path)], why, for_claims=bool(claims))
 
 
 def _remove_landing_state(here: Checkout) -> str:
