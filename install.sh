@@ -9,14 +9,14 @@ usage() {
 usage: ./install.sh [--demo | --team | --dev | --test [PYTEST ARGUMENT…] | --uninstall | --help]
 
   (nothing)    install or upgrade synapse-git for you, check it, and offer to run `synapse-git setup`
-  --demo       the same, then play the main job in a scratch repository
-  --team       the same as nothing, with what a team's hub needs that keeps its journal in PostgreSQL
+  --demo       install, then play a demo in a scratch repository
+  --team       install with the PostgreSQL driver, for a team's hub that keeps its journal there
   --dev        make a development environment in .venv, with the test and lint tools; installs nothing
   --test       the same as --dev, then run the quick tests. --test --all runs the slow ones too
-  --uninstall  take away what this script made; the hub's journal stays
+  --uninstall  remove what this script installed; the hub's journal stays
 
 Needs Python 3.11 or newer and Git 2.34 or newer. PYTHON=/path/to/python3 chooses the interpreter.
-If there is no such Python but uv, uv fetches one.
+If you have uv but no such Python, uv fetches one.
 TEXT
 }
 
@@ -38,20 +38,35 @@ with_progress() {
     [ -z "$status" ] || give_up "$status" "$@"
 }
 
-# Reads pip's output, and prints a short line for each step. On a terminal, each line replaces the previous one.
+# Reads pip's output, and shows its progress. A terminal gets one line that is redrawn for each package. A log gets one
+# line for each stage, and another for every 30 packages.
 show_progress() {
+    packages=0 logged=
     while IFS= read -r line; do
         case $line in
         Collecting\ *)
             line=${line#Collecting }
-            line="fetching ${line%%[!A-Za-z0-9._-]*}"
+            packages=$((packages + 1))
+            if [ -t 1 ]; then
+                line="fetching package $packages: ${line%%[!A-Za-z0-9._-]*}"
+            elif [ $((packages % 30)) -eq 0 ]; then
+                line="fetching the packages: $packages so far"
+            else
+                line="fetching the packages"
+            fi
             ;;
         Processing\ *.whl*) continue ;; # from pip's cache
         Processing\ * | Obtaining\ *) line="building synapse-git" ;;
         Installing\ collected* | installing\ *) line="installing the packages" ;;
         *) continue ;;
         esac
-        if [ -t 1 ]; then printf '\r\033[K  %s' "$line"; else say "  $line"; fi
+        if [ -t 1 ]; then
+            printf '\r\033[K  %s' "$line"
+        else
+            case $logged in *"[$line]"*) continue ;; esac
+            logged="${logged}[$line]"
+            say "  $line"
+        fi
     done
     if [ -t 1 ]; then printf '\r\033[K'; fi
 }
@@ -68,7 +83,7 @@ give_up() {
 
 advise() {
     if grep -q -e ensurepip -e "No module named venv" "$log"; then
-        say "Python's own venv is not whole. Debian and Ubuntu: apt install python3-venv; or install uv or pipx."
+        say "Python's venv module is incomplete. Install uv or pipx, or on Debian and Ubuntu: apt install python3-venv"
     elif grep -qi -e 'failed to build' -e 'failed building wheel' "$log" && grep -qi -e gcc -e clang -e rust "$log"; then
         say "A dependency has no wheel for this Python and system. Install a C compiler, or name another Python:"
         say "    PYTHON=/path/to/python3.13 ./install.sh"
@@ -305,7 +320,7 @@ take_guards_off() {
     (cd / && "$program" uninstall --all) >"$log" 2>&1 </dev/null || is_complete=
     sed 's/^/      /' "$log"
     if [ -z "$is_complete" ]; then step "could NOT remove all hooks. Those that are left allow everything"; fi
-    step "if you need one of those commands, run ./install.sh again: claims and teams are kept"
+    step "to use a synapse-git command named above, run ./install.sh again first. Your claims and teams are kept"
 }
 
 # Explains how to remove the hooks by hand, for when the program or its record of repositories is already gone.
@@ -363,8 +378,8 @@ uninstall_program() {
     done
     if [ -n "$removed" ]; then
         mkdir -p "${note%/*}"
-        say "synapse-git was uninstalled. Hooks of it that are left somewhere pass while this file is here." >"$note"
-        step "left $note for hooks that may be left in repositories which were moved"
+        say "synapse-git was uninstalled. While this file exists, any of its hooks that remain allow everything." >"$note"
+        step "wrote $note, so that hooks left in a moved repository allow your commits"
     fi
     if [ -z "$removed" ]; then step "nothing is installed"; fi
     for history in "$home/history" "$state/history"; do
@@ -458,7 +473,7 @@ case ${1-} in
     if [ -n "${1-}" ]; then extra='[team]'; fi
     install_program
     # Run `doctor` in /, so that it checks the program and not this repository. Its findings do not fail the installation.
-    (cd / && "$bin/synapse-git" doctor) || step "synapse-git is installed; the above wants mending all the same"
+    (cd / && "$bin/synapse-git" doctor) || step "synapse-git is installed, but 'synapse-git doctor' found the problems above"
     offer_setup
     hint_at_path
     ;;
