@@ -81,7 +81,7 @@ class TypedKeys:
                 turns.note_command(self._store(run.home), run.agent)
 
     def follow_turn_end(self, run: HookRun, dialect: Dialect) -> str:
-        """Note the time at which a turn ends. Return the hint about `undo` after a session's first edits, else ''."""
+        """Note the time at which a turn ends. Return the hint about `undo` if it is due, else ''."""
         if run.event.moment is not Moment.TURN_END or run.event.subagent or not dialect.prompt_block:
             return ""
         lesson = self._lesson(run)
@@ -97,7 +97,7 @@ class TypedKeys:
         if run.event.error:
             return ""
         with suppress(CheckoutError):
-            if attendance.is_attended(self._sessions, run) and _has_edited(self._store(run.home), run.agent):
+            if attendance.is_attended(self._sessions, run) and _has_uncommitted_edits(self._store(run.home), run.agent):
                 receipts.current().on_delivery(lambda: notices.remember(run.agent, [_TAUGHT]))
                 return _LESSON
         return ""
@@ -185,9 +185,16 @@ def _has_undo_since_last_prompt(store: Store, agent: str) -> bool:
     return False
 
 
-def _has_edited(store: Store, agent: str) -> bool:
+def _has_uncommitted_edits(store: Store, agent: str) -> bool:
+    """Return true if the agent's last turn has left edits uncommitted. A plain `undo` takes back only those."""
     last = turns.newest(store, agent)
     if last is None:
         return False
-    entries = review.entries_of(store, agent, last.start, last.end)
-    return any(not stored.entry.ignored for stored in entries)
+    for stored in review.entries_of(store, agent, last.start, last.end):
+        state = None if stored.entry.ignored else store.file(stored.worktree, stored.path)
+        if state is None:
+            continue
+        editors = set(stored.entry.writer.agents)
+        if any(editors.intersection(owner.agents) for owner in state.ownership.owners):
+            return True
+    return False
