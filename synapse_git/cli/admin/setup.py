@@ -74,7 +74,7 @@ def setup(context: Context, yes: bool) -> int:
         )
     if len(failed) < len(names):
         lines.append("Start your agents as usual, and restart those that are running.")
-        lines.append(f"To exclude a directory: git config --global --add {SETUP_EXCLUDE.key} DIRECTORY")
+        lines.append(f"To leave a directory unprotected: git config --global --add {SETUP_EXCLUDE.key} DIRECTORY")
     context.answer({"agents": installed, "failed": failed, "help_files": help_paths}, "\n".join(lines))
     return EXIT_REFUSED if failed else 0
 

@@ -31,7 +31,7 @@ OPTION = "--if-tested"
 
 _SLOW_TESTS_S = 60.0
 _TO_TEST = "To test it:  synapse-git alone --clean -- COMMAND"
-_NEVER_RUN = f"That version may be untested. Tests in the checkout also see the uncommitted changes. {_TO_TEST}"
+_NEVER_RUN = f"This commit may be untested. Your usual tests also see the changes that it leaves out. {_TO_TEST}"
 
 
 class _Comparison(NamedTuple):
@@ -154,7 +154,7 @@ def note(context: Context, work: Work, names: Sequence[str], parts: Sequence[Par
     if compared.has_passed:
         return ""
     paths = output.listed(compared.differing or compared.rewritten)
-    return f"That version may be untested: `alone` passed on another version of {paths}. {_TO_TEST}"
+    return f"This commit may be untested: `alone` passed on another version of {paths}. {_TO_TEST}"
 
 
 def _compare(

@@ -133,7 +133,7 @@ def _rebase_headline(outcome: LandResult) -> str:
     new_commits = texts.count(len(outcome.commits), "new commit")
     return {
         Status.LANDED: f"rebased {branch} on {base} ({new_commits}), now at {outcome.commit[:7]}",
-        Status.ALREADY: f"nothing has come in: {branch} already has all of {base}",
+        Status.ALREADY: f"{branch} is already up to date with {base}",
         Status.PLANNED: f"would rebase {branch} on {base}",
         Status.FAILED: f"{branch} is not rebased on {base}",
     }[outcome.status]

@@ -125,7 +125,7 @@ def _text(store: Store, notice: LinesLost, loss: Loss) -> str:
                     f"Uncommitted work of {whose} went from {loss.files()} during this call. The user may have "
                     f"removed it, so ask first, unless the call did. {_way_back(store, notice.common_dir, loss)}"
                 )
-            remedy = "undo that" if loss.kept else "tell the user"
+            remedy = "recover it" if loss.kept else "tell the user"
             return f"{what} Unless you were asked to discard it, {remedy}. {_way_back(store, notice.common_dir, loss)}"
         case _:
             assert_never(notice.view)

@@ -92,7 +92,7 @@ def _undone(work: WorkOwners, here: Checkout, notice: kinds.Undone) -> NoticeTex
     elif not notice.turns:
         what = "your uncommitted changes"
     elif notice.which:
-        what = f"your changes of {notice.which}"
+        what = f"your changes from {notice.which}"
     elif notice.turns > 1:
         what = f"the changes of your last {notice.turns} turns"
     elif notice.by_number:
