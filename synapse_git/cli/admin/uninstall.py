@@ -190,13 +190,13 @@ def _describe_all(removals: Sequence[_Removal], env: Mapping[str, str]) -> list[
             with_copies.append(os.path.basename(root))
     if with_claims:
         lines.append(
-            f"Claims remain in {output.listed(with_claims, most=len(with_claims))}, so a few of our files stay in .git. "
-            "Once the claims end, run this there: synapse-git uninstall"
+            f"Claims remain in {output.listed(with_claims, most=len(with_claims))}, so some of our files stay there. "
+            "To remove them once the claims end, run this in each: synapse-git uninstall"
         )
     if with_copies:
         lines.append(
-            f"Copies of unfinished work stay in .git in {output.listed(with_copies, most=len(with_copies))}. "
-            "To list them, run this there: synapse-git recover"
+            f"Copies of unfinished work stay in {output.listed(with_copies, most=len(with_copies))}. "
+            "To list them, run this in each: synapse-git recover"
         )
     if any(removal.report["history"] for removal in removals):
         erase = f"rm -r {texts.shell(location.base_folder(env))}"
