@@ -182,11 +182,19 @@ def test_pips_progress_is_shown_while_it_runs_and_its_failure_explained(newcomer
     os.mkfifo(newcomer.home / "shown")
     pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
     with subprocess.Popen(["./install.sh", "--dev"], cwd=newcomer.cwd, env=newcomer.env, text=True, **pipes) as running:
-        assert "  fetching click\n" in running.stdout
+        assert "  fetching the packages\n" in running.stdout
         (newcomer.home / "shown").write_text("\n")
         _, error = running.communicate(timeout=30)
     assert running.returncode == 1
     assert "failed with status 7" in error and "Make room" in error
+
+
+def test_a_log_gets_a_few_lines_for_many_packages(newcomer: Box) -> None:
+    many = _SLOW_PIP.replace("""echo 'Collecting click>=8'; read -r _ <"$HOME/shown\"""", "seq -f 'Collecting p%g' 40")
+    _stub(newcomer, "python3", many)
+    newcomer.env |= {"PYTHON": "python3", "PATH": f"{newcomer.home}/stubs:/usr/bin:/bin"}
+    fetching = [line for line in newcomer.run("./install.sh", "--dev").out.splitlines() if "fetching" in line]
+    assert fetching == ["  fetching the packages", "  fetching the packages: 30 so far"]
 
 
 @long_only

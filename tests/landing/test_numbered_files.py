@@ -44,3 +44,5 @@ def test_conflicts_reports_duplicate_numbers_between_worktrees_and_against_main(
     files = [(file["kind"], file["path"], file["other"]) for one in ended.json()["conflicts"] for file in one["files"]]
     assert ended.code == 1
     assert files == [("numbered", "0002_one.sql", "0002_main.sql"), ("numbered", "0003_one.sql", "0003_two.sql")]
+    heading = project.box.synapse("conflicts", "--only", "two", cwd=project.root).out.splitlines()[0]
+    assert heading.endswith("will break when they are merged")

@@ -24,7 +24,7 @@ def test_rebase_lists_new_commits_and_keeps_changelog_entries_and_edits(project,
     assert f"new: {project.at('origin/main')[:7]}" in printed
     assert project.at("cart^") == project.at("origin/main")
     assert project.sh("cat NEWS; git diff --numstat; git stash list", cart) == "- old\n- theirs\n- mine\n1\t0\tn"
-    assert project.sh(REBASE, cart).startswith("nothing has come in")
+    assert project.sh(REBASE, cart).startswith("cart is already up to date with ")
 
 
 def test_a_local_base_is_not_moved_and_fork_point_is_not_used(project, cart):

@@ -162,7 +162,6 @@ def test_an_invalid_tracked_file_is_reported_with_its_path(tmp_path: Path, text:
         ('[land]\nreviewers = ["ana"]', "land.reviewers"),
         ("[land]\nrebase = true", "land.rebase"),
         ("[land.queue]\nsize = 3", "land.queue"),
-        ('[land]\ntest = "make"', "set synapse.land.test"),
         ('[review]\nagents = ["ana"]', "review"),
         ("[[rules]]\npath = 1", "rules"),
         ("version = 2", "version"),
@@ -172,3 +171,12 @@ def test_a_newer_key_warns_and_the_known_ones_still_apply(tmp_path, text, said):
     policy = _of(tmp_path, f'{text}\n[guard]\nunclaimed = "refuse"\n')
     (warning,) = policy.warnings
     assert policy.unclaimed == "refuse" and said in warning and "Upgrade synapse-git" in warning
+
+
+@pytest.mark.parametrize("has_unknown_key", [False, True])
+def test_a_key_that_belongs_in_gits_configuration_needs_no_upgrade(tmp_path, has_unknown_key):
+    unknown = "reviewers = 1" if has_unknown_key else ""
+    policy = _of(tmp_path, f'[land]\ntest = "make"\n{unknown}\n[guard]\nunclaimed = "refuse"\n')
+    (warning,) = policy.warnings
+    assert policy.unclaimed == "refuse" and "set synapse.land.test" in warning
+    assert ("Upgrade synapse-git" in warning) == has_unknown_key

@@ -40,3 +40,16 @@ def test_a_fetched_branch_is_shown_only_if_it_conflicts(box):
     assert items(box) == [("one and origin/ana conflict in src/a.py", "Whoever merges second resolves it.")]
     box.done("git", "-C", "../one", "reset", "-q", "--hard", "main")
     assert "ana" not in box.done("synapse-git", "status")
+
+
+def test_status_lists_a_conflict_among_three_branches_once_but_its_json_has_each_pair(box):
+    box.done("sh", "-ec", "git worktree add -q ../six; cd ../six; echo six >src/a.py; git commit -qam x")
+    text = box.done("synapse-git", "status")
+    assert "one, six and two conflict in src/a.py" in text and text.count("conflict in") == 1
+    assert len(items(box)) == 3
+
+
+def test_branches_that_agree_with_each_other_are_not_listed_as_one_conflict(box):
+    box.done("sh", "-ec", "git worktree add -q ../six; cd ../six; echo two >src/a.py; git commit -qam y")
+    text = box.done("synapse-git", "status")
+    assert "one and six conflict in src/a.py" in text and "one and two conflict in src/a.py" in text

@@ -39,7 +39,7 @@ def test_others_staged_changes_stay_staged_and_keep_their_owner(repo):
 
     assert told.splitlines() == [
         "a was partly committed: the changes by you stay uncommitted.",
-        "That version may be untested. Tests in the checkout also see the uncommitted changes. "
+        "This commit may be untested. Your usual tests also see the changes that it leaves out. "
         "To test it:  synapse-git alone --clean -- COMMAND",
     ]
     assert repo.git("log", "-1", "--format=%B") == "subject\n\n# body\n\n"

@@ -1,4 +1,4 @@
-"""``uninstall --all`` deletes the stored prompts of agents."""
+"""``uninstall --all`` deletes the stored prompts of agents, and says briefly what stays."""
 
 from synapse_git.agents import agent_tasks
 
@@ -8,3 +8,14 @@ def test_uninstall_all_deletes_prompts_and_suggests_stopping_the_hub(box, repo):
     assert box.run("grep", "-r", "Quaxelbrunn", box.home).out
     assert "synapse-git hub stop" in box.synapse("uninstall", "--all").err
     assert not box.run("grep", "-r", "Quaxelbrunn", box.home).out
+
+
+def test_uninstall_all_prints_one_line_for_each_repository_and_its_advice_once(box):
+    roots = [box.init(name) for name in ("api", "web")]
+    for root in roots:
+        box.done("synapse-git", "install", cwd=root)
+        box.done("synapse-git", "agents", "install", "claude", cwd=root)
+        box.done("synapse-git", "claim", "src/a.py", cwd=root)
+    text = box.synapse("uninstall", "--all", cwd=box.home).out
+    assert all(text.count(str(root)) == 1 and f"uninstalled in {root}\n" in text for root in roots)
+    assert "claude: hooks removed from 2 settings files" in text and text.count("Claims remain in") == 1

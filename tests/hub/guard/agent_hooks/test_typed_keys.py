@@ -89,7 +89,7 @@ def test_keywords_run_as_the_user_and_start_no_turn(box, agent):
     listed = typed(agent, "turns 1")
     assert "wish 20" in listed and "wish 10" not in listed
     told = agent.event("UserPromptSubmit", prompt="go on").told
-    assert "The user has undone your changes of turns 1 and 2" in told and "Do not act on them" in told
+    assert "The user has undone your changes from turns 1 and 2" in told and "Do not act on them" in told
 
 
 def test_an_ambiguous_bare_keyword_goes_to_the_model(box, agent):
@@ -220,6 +220,14 @@ def test_the_first_editing_turn_shows_the_undo_hint_once(box, agent):
     assert turn(agent, 20).shown.endswith("undo")
     assert not turn(agent, 30).shown
     assert not turn(SimulatedAgent.started(box, route=OwnProcess), 40, "src/b.py").shown
+
+
+def test_the_undo_hint_waits_for_a_turn_that_is_not_committed(box, agent):
+    agent.event("UserPromptSubmit", prompt="commit")
+    agent.write("src/a.py", "a = 10\n")
+    agent.run("git commit -qam a")
+    assert not agent.event("Stop").shown
+    assert turn(agent, 20).shown.endswith("undo")
 
 
 @pytest.mark.parametrize("after_mark", [False, True])
