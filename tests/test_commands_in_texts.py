@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Iterator
+from itertools import islice
 from pathlib import Path
 
 import click
@@ -28,7 +29,7 @@ def _texts() -> Iterator[tuple[str, str]]:
     """Yield the file name and the text of each Python string, Markdown page and script in `SOURCES`."""
     for name in SOURCES:
         for path in (ROOT / name).rglob("*") if (ROOT / name).is_dir() else [ROOT / name]:
-            if path.suffix == ".py" and re.search("synapse-git|git synapse", path.read_text()):
+            if path.suffix == ".py" and re.search("synapse-git|git synapse|next_command", path.read_text()):
                 for text in _strings(ast.parse(path.read_text())):
                     yield str(path.relative_to(ROOT)), text
             elif path.suffix in (".md", ".sh", ".js"):
@@ -36,9 +37,17 @@ def _texts() -> Iterator[tuple[str, str]]:
 
 
 def _strings(node: ast.AST) -> Iterator[str]:
-    """Yield the string literals below ``node``. Each placeholder of an f-string becomes X."""
-    if isinstance(node, ast.JoinedStr):
+    """Yield the string literals below ``node``. Each placeholder of an f-string becomes X.
+
+    The argument of `next_command` is yielded with the program's name before it, as it is printed.
+    """
+    if isinstance(node, ast.Call) and ast.unparse(node.func).endswith(".next_command") and node.args:
+        yield from (f"synapse-git {text}" for text in islice(_strings(node.args[0]), 1))
+    elif isinstance(node, ast.JoinedStr):
         yield "".join(str(part.value) if isinstance(part, ast.Constant) else "X" for part in node.values)
+        for part in node.values:
+            if isinstance(part, ast.FormattedValue):
+                yield from _strings(part.value)
     elif isinstance(node, ast.Constant) and isinstance(node.value, str):
         yield node.value
     else:
@@ -84,5 +93,14 @@ def test_help_lists_every_command_that_a_message_names(capsys, tmp_path) -> None
                 named.add(f"{first} {second}")
             elif first in catalog.ALL:
                 named.add(first)
-    assert {"hub restart", "show", "resource list"} <= named
+    assert {"hub restart", "ack", "team status"} <= named
     assert named - listed - groups == set()
+
+
+def test_no_message_names_a_command_of_an_earlier_release() -> None:
+    """`help --all` lists those under "Earlier names", so a reader would take the advice to be out of date."""
+    earlier = re.compile(rf"(?:synapse-git|git synapse) (?:(?:-C|--agent) \S+ )*(?:{'|'.join(catalog.HIDDEN)})\b")
+    assert earlier.search("See it: synapse-git -C X show X")
+    # The `quarantine` commands may name each other, since no other command takes the name of an entry.
+    messages = [(file, text) for file, text in _texts() if not file.endswith((".md", "cli/recover/quarantine.py"))]
+    assert [(file, match[0]) for file, text in messages for match in earlier.finditer(text)] == []

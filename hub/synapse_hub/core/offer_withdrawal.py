@@ -22,5 +22,5 @@ def decide_withdraw(state: State, command: WithdrawResource, now: float) -> Outc
     return Refusal(
         "NOT_HELD",
         f"{command.agent} offers no {command.name}",
-        "It was withdrawn, or it expired. See: synapse-git resource list",
+        "It was withdrawn, or it expired. See: synapse-git status",
     )

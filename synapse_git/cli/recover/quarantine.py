@@ -90,7 +90,7 @@ def _find_entry(context: Context, name: str) -> QuarantinedFile:
         if entry.name == name:
             ReadAccess(context.env, context.checkout.common_dir).check(os.path.realpath(entry.root), entry.path)
             return entry
-    raise CheckoutError(f"nothing is kept as {texts.safe(name)} here. See what is: synapse-git quarantine list")
+    raise CheckoutError(f"nothing is kept as {texts.safe(name)} here. To list the entries: synapse-git quarantine list")
 
 
 def _refuse_if_held(context: Context, entry: QuarantinedFile) -> None:
