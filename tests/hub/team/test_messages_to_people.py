@@ -38,6 +38,14 @@ def test_a_message_waits_for_an_offline_machine_and_goes_to_its_user(team):
     until(lambda: (bodies(b), bodies(b, "b")) == (["for the person"], ["for the agent"]), PROMPTLY_S)
 
 
+def test_a_refused_commit_advises_writing_to_the_holders_machine(team):
+    a, b = team
+    a.done("synapse-git", "claim", "src/a.py")
+    refused = b.commit("src/a.py", "")
+    assert refused.code == 1 and "Ask a:  synapse-git send --to a TEXT" in refused.err, refused.text
+    assert "task-" not in refused.err
+
+
 def test_a_message_to_a_removed_machine_is_kept_locally(tmp_path):
     """The output does not call it sent. It waits for a local agent of that name."""
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b, Host(tmp_path, "c") as c:

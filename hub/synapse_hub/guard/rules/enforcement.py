@@ -24,7 +24,8 @@ from synapse_hub.guard.sessions.registry import Sessions
 
 def reader(sessions: Sessions, agent: str) -> RefusedAgent:
     """Return what the wording of a decision needs to know about the agent that will read it."""
-    return RefusedAgent(sessions.env, agent, sessions.actors, sessions.is_woken(agent), sessions.waiters.graph())
+    is_woken, waits = sessions.is_woken(agent), sessions.waiters.graph()
+    return RefusedAgent(sessions.env, agent, sessions.actors, is_woken, waits, sessions.short_address)
 
 
 def refuse_if_final(sessions: Sessions, agent: str, findings: Iterable[Finding], *, is_logged: bool = False) -> None:

@@ -69,7 +69,8 @@ def about_holders(change: GitChange, harms: Sequence[Harm], reader: RefusedAgent
         return []
     holder, is_held_by_command = str(conflicts[0]["owner"]), texts.ends_with_command(conflicts[0])
     if not context.by_agent:
-        way = holder_advice.about_command(conflicts[0]) if is_held_by_command else holder_advice.ask(holder)
+        address = reader.short_address(holder)
+        way = holder_advice.about_command(conflicts[0]) if is_held_by_command else holder_advice.ask(address)
         return [way, *(texts.takeover(conflict) for conflict in conflicts if conflict.get("quiet_s"))]
     # If the commit includes others' files by accident, the agent should leave those out instead of waiting for them. It
     # then only waits for explicit claims.

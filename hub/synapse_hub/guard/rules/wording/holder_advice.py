@@ -6,7 +6,7 @@ functions return "ways", which are the lines of a refusal that suggest a next st
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from synapse_git.agents import agent_tasks, background_waits, ended_holders
@@ -35,6 +35,7 @@ class RefusedAgent(NamedTuple):
         actors: the sessions that the hub knows.
         is_woken: the agent's program wakes it when a background command ends.
         waits: which agents are waiting for which.
+        short_address: returns the shortest name under which `send` reaches a holder.
     """
 
     env: Mapping[str, str]
@@ -42,6 +43,7 @@ class RefusedAgent(NamedTuple):
     actors: KnownActors
     is_woken: bool = False
     waits: WaitGraph = WaitGraph()
+    short_address: Callable[[str], str] = str
 
 
 def ask(holder: str) -> str:
@@ -68,7 +70,7 @@ def about_name(reader: RefusedAgent, holder: str) -> list[str]:
         return [f"{_will_not_answer(holder)} If its changes are in your way, tell the user.", takeover(holder)]
     if agent_tasks.of(reader.env, holder):
         return [f"{texts.safe(holder)} is working. {ask(holder)}"]
-    return [ask(holder)]
+    return [ask(reader.short_address(holder))]
 
 
 def about_lines(reader: RefusedAgent, changed: ChangedLines, holder: Owner) -> list[str]:
