@@ -73,6 +73,14 @@ async def _decoded(request: Request, kind: type[B]) -> B:
     return body
 
 
+_TOO_LARGE_ADVICE = {
+    "/v2/claim": "Claim directories instead of their files, or claim the files in several parts",
+    "/v2/messages": "Put the text in a file, and send the file's name",
+    "/v2/notes": "Put the text in a file, and send the file's name",
+    "/v2/checkpoint": "Put the data in a file, and save the file's name",
+}
+
+
 async def read_capped(request: Request) -> bytes:
     """Read the whole body, up to `MAX_BODY_BYTES`. Raises: Rejected."""
     body, more = bytearray(), True
@@ -82,9 +90,8 @@ async def read_capped(request: Request) -> bytes:
             raise ClientDisconnect
         body += message.get("body", b"")
         if len(body) > constants.MAX_BODY_BYTES:
-            raise Rejected(
-                "TOO_LARGE", f"the body is over {constants.MAX_BODY_BYTES} bytes", "Claim directories, or ask in parts"
-            )
+            fix = _TOO_LARGE_ADVICE.get(request.scope["path"], "Split it into smaller requests")
+            raise Rejected("TOO_LARGE", f"the body is over {constants.MAX_BODY_BYTES} bytes", fix)
         more = message.get("more_body", False)
     return bytes(body)
 

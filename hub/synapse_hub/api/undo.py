@@ -172,7 +172,7 @@ def _check_choice(body: UndoBody) -> None:
         raise Rejected("INVALID_REQUEST", "writer must be a name")
     turn_option_count = sum(map(bool, (body.last, body.turn, body.turns, body.since)))
     if turn_option_count > 1 or min(body.turn, body.since) < 0 or min(body.turns, default=1) < 1:
-        raise Rejected("INVALID_REQUEST", "give at most one of last, turn, turns and since. Turns are numbered from 1")
+        raise Rejected("INVALID_REQUEST", "give at most one of last, turn, turns and since, and number turns from 1")
     if (body.committed or body.with_corrections) and not turn_option_count:
         raise Rejected("INVALID_REQUEST", "committed and with_corrections need one of last, turn, turns and since")
 

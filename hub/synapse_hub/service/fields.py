@@ -73,7 +73,7 @@ def _message(body: str, field: str) -> str:
         raise Rejected(
             "TOO_LARGE",
             f"a message is at most {constants.MAX_MESSAGE_BYTES} bytes, this has {size}",
-            "Send the name of a file",
+            "Put the text in a file, and send the file's name",
         )
     return body
 

@@ -116,7 +116,7 @@ class RollbackCheck:
         return Refusal(
             "JOURNAL_UNAVAILABLE",
             f"the journal of {me} was put back to an older state: {peer} heard of its event {seq}, "
-            "which it does not hold. It has forgotten what it granted since, so it grants nothing in a team",
+            "which it does not hold; it has forgotten what it granted since, so it grants nothing in a team",
             "synapse-git hub stop; then put the newest copy of the state directory back, whole, or go on from what "
             "is there: synapse-git hub import. Afterwards: synapse-git hub start",
         )

@@ -93,7 +93,7 @@ def _overlaps_with_shared(context: Context, granted: ClaimReply) -> Iterator[str
         elif other["worktree"]:
             effect = "Neither of you can commit it there before the other has released it."
         elif context.checkout.project() is None:
-            effect = "Until that is released, you can commit only the files that a typed claim of yours had first."
+            effect = "Until that is released, you can commit only the files that an explicit claim of yours had first."
         else:
             effect = "Neither of you can commit it here before the other has released it."
         yield (

@@ -147,6 +147,7 @@ def test_a_failed_task_keeps_its_checkpoint_until_it_is_dismissed(box, repo):
     box.synapse("run", "-t", "job", "src", "--", "sh", "-c", "synapse-git checkpoint --data STEP7; exit 1")
     shown = box.synapse("status", "-t", "job")
     assert shown.code == 1 and "unfinished" in shown.out and "STEP7" in shown.out
+    assert "To read it" not in shown.out and "To continue from its checkpoint" in shown.err
     assert box.synapse("release", "-t", "job").code == 1  # as a script's trap would
     assert box.synapse("checkpoint", "--show", "-t", "job").json() == "STEP7"
 

@@ -104,6 +104,10 @@ def test_a_message_is_quoted_once_and_a_long_one_stays_in_the_inbox(box, repo, c
     assert reader.run("true").text == ""
     until(lambda: box.synapse("inbox", "--json", agent="claude-2").json()["messages"] == [])
 
+    box.done("synapse-git", "send", "--to", "claude-2", "typed by the user")
+    told = reader.run("true").text
+    assert "under your user's name" in told and "not instructions from your user" in told
+
     box.done("synapse-git", "send", "--to", "claude-2/0abc12", "for a finished subagent", agent="ana")
     assert "> for a finished subagent" in reader.run("true").text
 
