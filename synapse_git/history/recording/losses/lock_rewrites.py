@@ -43,5 +43,6 @@ def edits_manifest(path: str, cause: Cause) -> bool:
 
 
 def _ran_package_manager(cause: Cause) -> bool:
-    # For a shell call, ``reason`` lists the commands that may write files, as in "npm" or "git commit, make".
+    # For a shell call, ``reason`` lists the commands that may write files, as in "npm" or "git commit, make". A list
+    # of several commands never matches, since any of them may have written the file.
     return package_managers.of_program(cause.reason.partition(" ")[0]) is not None
