@@ -23,5 +23,7 @@ class AfterSplit:
         """
         # Treat the split like an undo by the writer itself. That ends the claims without sending an undo notice.
         self._after_undo.follow(here, UndoRequest(request.writer, request.writer), outcome, began)
+        # The actor is the agent that asked for the split, or '' for the user. The listener is the writer itself, or its
+        # session if the writer is a finished subagent.
         if outcome.done and request.actor != request.writer and self._sessions.is_live(request.writer):
             self._sessions.notices.post(self._sessions.listener(request.writer), SplitOff(there.root, request.actor))

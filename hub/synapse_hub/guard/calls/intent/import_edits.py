@@ -35,6 +35,7 @@ def judge(lines: Sequence[Line], writer: Writer, new: Sequence[bytes]) -> Import
     statements = import_statements.read(new) if changed_imports else []
     for changed in changed_imports.values():
         after = changed.counterpart(statements)
+        # An "entry" is one imported name. `changes` has the writers who added or removed each entry.
         entries_of_others = [
             entry for entry, owners in changed.changes.items() if not any(map(writer.overlaps, owners))
         ]

@@ -39,6 +39,7 @@ def find(event: AgentEvent, intent: Intent) -> MentionedPaths:
     if event.tool:
         paths |= _in_texts(event.directory, [str(event.arguments)])
     for command in intent.commands:
+        # Skip a command that writes no files besides those that it names. `intent.named` already has those.
         if programs.writes_besides(command) == "nothing":
             continue
         directory = command.directory or event.directory

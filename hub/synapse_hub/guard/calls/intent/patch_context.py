@@ -29,6 +29,7 @@ def failing_hunks(intent: Intent, arguments: object) -> dict[str, list[PatchHunk
     written: set[str] = set()
     for section in edit_preview.patch_sections(arguments):
         path = _resolved(section.path, intent)
+        # Skip a file that an earlier section of the patch writes, since its content on disk is then out of date.
         if section.verb == "Update" and path not in written and (hunks := _missing_in_file(path, section.hunks)):
             failing[path] = hunks
         written |= {path, _resolved(section.moved_to or section.path, intent)}

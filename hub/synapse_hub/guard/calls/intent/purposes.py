@@ -30,6 +30,7 @@ _SERVER_WORD = re.compile(rb"dev|start|watch|preview|(run)?server?|vite|nodemon|
 _GIT_FRONT_ENDS = ("git", "gh", "glab", "gt", "jj")
 # These Git subcommands write text that Git has not stored.
 _EDITING_VERBS = ("clang-format", "merge-file", "mergetool", "rerere", "submodule")
+# The synapse-git subcommands that record the time span in which they write, each with its purpose.
 _ANNOUNCING = {"commit": Purpose.COMMITS, "land": Purpose.CHECKS_OUT}
 _PLAIN_TASK = re.compile(r"[a-z][a-z:-]{0,19}")
 _MAX_NAME_CHARACTERS = 40

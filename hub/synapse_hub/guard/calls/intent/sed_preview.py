@@ -45,6 +45,7 @@ def _is_of(change: FileChange, full: str) -> bool:
 def _options(words: Sequence[Word]) -> list[str]:
     """Return the sed arguments for the script and the options that affect its output, or [] if any are unknown."""
     given = arguments(words, SED_VALUED)
+    # A word is None if it is unknown until the shell runs the command.
     if None in words or given.options - _PASSED_ON.keys() - _IRRELEVANT:
         return []
     scripts = _expressions(words) or [word for word in given.operands if word][:1]

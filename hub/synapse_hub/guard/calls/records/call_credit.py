@@ -57,6 +57,7 @@ class CallCredit(NamedTuple):
             authorship.record_checkout(home, agent)
         may_run_git = self.intent.writes == "anything"
         if may_run_git:
+            # `record_first` credits the agent only with what has no recorded maker yet.
             authorship.record_first(home, "rebase", self.snapshot.new_operations(), agent)
         entries = self.snapshot.new_stash_entries()
         # A call that only runs tests, for example, hardly ever stashes. Credit it with an entry only if that entry
@@ -109,9 +110,13 @@ class CallCredit(NamedTuple):
     def _belongs_to_other_agent(self, root: str) -> bool:
         """Return true if another agent made this worktree, was started in it, or names it in an unfinished call."""
         sessions, agent = self.sessions, self.run.agent
-        started = delegates.started_by(sessions, agent, self.call_id)
+        started_by_this_call = delegates.started_by(sessions, agent, self.call_id)
         for other in sessions.known():
-            if agent_names.related(other.name, agent) or other.name in started or not sessions.is_live(other.name):
+            if (
+                agent_names.related(other.name, agent)
+                or other.name in started_by_this_call
+                or not sessions.is_live(other.name)
+            ):
                 continue
             if sessions.may_work(other.name, root):
                 return True
@@ -145,6 +150,7 @@ def _adds_worktree(command: ShellCommand) -> bool:
     if command.program == "synapse-git":
         return "new" in command.words or "split" in command.words
     is_by_git = programs.git_verb(command) == "worktree" and "add" in command.words
+    # `made_from` is set if the command runs in a worktree that `synapse-git new` is about to create.
     return is_by_git or bool(command.made_from)
 
 

@@ -64,6 +64,7 @@ class HistoryRecord:
         """Store the call as open, so that changes from now on may be attributed to it.
 
         Args:
+            places: the checkouts in which the call acts.
             synced_at: when the sync before the call began, or 0 if that sync failed.
             usual: the roots of the checkouts in which the agent works.
         """
@@ -83,7 +84,7 @@ class HistoryRecord:
             # the call from when its hook arrived.
             time.time() if synced_at else receipts.current().arrived_at,
             intent.reason,
-            _stored([*intent.named, *intent.unstashed]),
+            _encoded_paths([*intent.named, *intent.unstashed]),
             intent.writes,
             event.exact and intent.is_edit,
             synced=synced_at,
@@ -101,6 +102,7 @@ class HistoryRecord:
             call = replace(call, began=earlier.began, named=tuple(dict.fromkeys([*earlier.named, *call.named])))
         for history in histories:
             if not self._was_opened:
+                # An earlier call with the same input may have had this id. Forget which files that call wrote.
                 history.calls.forget_writes(call)
             history.calls.put(call, self._was_declined)
         self._was_opened = True
@@ -121,9 +123,10 @@ class HistoryRecord:
         ended = receipts.current().arrived_at
         repositories = by_repository(self._histories, places)  # after a restart, this loads the open calls
         calls = self._calls()
+        # No hook announced this edit, so make up its record now. `EDIT` is the `reason` of every edit tool's call.
         if not calls and intent.edits:
             began = ended - _UNANNOUNCED_S
-            unannounced = Call(self._id, self._agent, began, EDIT, _stored(intent.edits), exact=event.exact)
+            unannounced = Call(self._id, self._agent, began, EDIT, _encoded_paths(intent.edits), exact=event.exact)
             calls = [(history, unannounced) for history in repositories]
         may_write_source = bool(intent.named) or intent.writes == "anything"
         # The check before this command broke off, so the call was never opened and its changes cannot be recorded.
@@ -139,6 +142,7 @@ class HistoryRecord:
                 history.calls.add_job(ran, jobs, _job_began(ran, event))
             written += _record_and_close(history, ran, repositories.get(history, ()), follow_ups=event.follow_ups)
             if call.reason == EDIT:
+                # Note the time, because a dev server or a watcher of the agent may now react to the edit.
                 history.calls.edited(self._agent)
         return [*dict.fromkeys(written)]
 
@@ -183,7 +187,7 @@ def _job_began(call: Call, event: AgentEvent) -> float:
     return time.time() if event.moment is Moment.AFTER else call.running_since or call.began
 
 
-def _stored(paths: Sequence[str]) -> tuple[bytes, ...]:
+def _encoded_paths(paths: Sequence[str]) -> tuple[bytes, ...]:
     return tuple(map(os.fsencode, resolved(paths)))
 
 
@@ -215,6 +219,7 @@ def _record_and_close(
             roots = (history.checkout(here).root for here in places)
             history.sync({root: relative(root, named) for root in roots})
             history.finish_recording(call)
+            # The call may have carried uncommitted lines from one worktree to another.
             if len(worktrees := [watched.recorder.id for watched in history.checkouts()]) > 1:
                 carried_lines.follow_call(history.store, worktrees, call.agent, call.began)
         written = history.calls.written_by(call)

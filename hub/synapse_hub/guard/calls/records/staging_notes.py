@@ -29,19 +29,21 @@ def note_names(ctx: CheckContext, steps: GitSteps, *, may_not_run: bool) -> None
         may_not_run: the user or Git may still stop the call. The names are then not recorded, so that they cannot let
             files into a later commit.
     """
-    stages = False
+    has_staged = False
     for here, step in steps:
         for effect in step.effects:
             if isinstance(effect, Stages):
-                stages = True
+                has_staged = True
                 if not may_not_run:
                     named = [os.path.relpath(path, here.root) for path in effect.named]
                     named += _left_in_new_directories(ctx, here, step.directory, effect)
                     ctx.work.names(ctx.agent, here, named)
             elif isinstance(effect, Commits):
-                # An amend is usually meant to change the message, and includes the index only by accident.
+                # The agent's name records that it commits the index as it is on purpose, and '' that it does not. An
+                # amend (which has a `Rewinds` effect) is usually meant to change the message, and includes the index
+                # only by accident.
                 amends = any(isinstance(other, Rewinds) for other in step.effects)
-                ctx.work.staging.expect_commit(here, "" if stages or amends else ctx.agent)
+                ctx.work.staging.expect_commit(here, "" if has_staged or amends else ctx.agent)
 
 
 def _left_in_new_directories(ctx: CheckContext, here: Checkout, directory: str, effect: Stages) -> Iterator[str]:
@@ -52,6 +54,7 @@ def _left_in_new_directories(ctx: CheckContext, here: Checkout, directory: str, 
     objects = ctx.work.checkout(here).recorder.tree.objects
     folders = filter(os.path.isdir, (os.path.normpath(os.path.join(directory, spec)) for spec in effect.pathspecs))
     for folder in ctx.work.files(here, list(folders)):
+        # Skip a directory that HEAD has.
         if objects.entry(refs.head(here.git_dir), folder):
             continue
         left_over = set(ctx.files_of(here, *rights.INHERITED)) - set(ctx.files_of(here, *rights.MAY_BE_PERSONS))
