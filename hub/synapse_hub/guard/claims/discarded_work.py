@@ -29,5 +29,6 @@ def _may_discard_an_edit(change: RecordedChange) -> bool:
     A stash does not count, because stashed changes are meant to come back.
     """
     entry = change.entry
+    # A writer without agents is the user. A rewind counts as the user's change too.
     by_person = not entry.writer.agents or entry.reason == REWIND
     return by_person and not entry.stashed and any(owner.agents for owner in entry.owners)

@@ -36,6 +36,8 @@ class SessionExemptions:
         If the user's claims are exempted for an agent, the caller asks the user for approval instead.
         """
         author = change.author
+        # `has_agents` is true for the user for whom this machine's agents work. `is_session` below is true for the
+        # names that we generate for those agents, such as `claude-1`.
         outranks_sessions = author.has_agents and change.policy.own_agents == "allow"
         can_ask = not author.person and self._sessions.has_hooks(author.name)
 
@@ -62,6 +64,7 @@ class SessionExemptions:
 
         ``outranked`` has those files, by holder.
         """
+        # `picks_writers` means that `synapse-git commit` was told whose work to commit, so no remark is needed.
         if not change.author.person or change.author.picks_writers:
             return
         for owner, claimed in outranked.items():

@@ -56,6 +56,7 @@ class MoveNotices:
     ) -> None:
         # Skip files in which the owner still has uncommitted lines. There, the committer has taken only its own lines.
         files = Spelling(here).all([path for path in paths if owner not in commit.writers.get(path, ())])
+        # If the committer is unknown and the owner has a running call that may write, the commit may be its own.
         if not files or (not commit.agent and self._work.runs(owner)):
             return
         maker = makers.of(self._work.histories.of(here).store, "commit", tip)
@@ -92,6 +93,8 @@ class MoveNotices:
             # affect Ana, who works in another.
             return action is Action.REF and holder not in present
 
+        # `outranks` selects the holders whose claims do not count. A "refused" verdict means that some other claim
+        # covers the paths.
         trial = QueryTrial(self._services, question, Caller(of_user(os.geteuid()), outranks=is_unaffected))
         trial.judge(sorted(paths))
         if trial.verdict.refused:

@@ -65,7 +65,10 @@ class Presence:
         self._update(here.tree(), note)
 
     def register(self, agent: str, here: Checkout, tree: str, namespace: str) -> None:
-        """Register the checkout if it is new, has moved or has joined another project. Its claims move with it."""
+        """Register the checkout if it is new, has moved or has joined another project. Its claims move with it.
+
+        ``tree`` is the worktree's id, or '' if it has none yet. ``namespace`` is the name of its project.
+        """
         outer, known = here.outer, self._services.hub.state.worktrees.get(tree)
         if not tree or (known and known.root == repo_paths.to_wire(outer.root) and known.namespace == namespace):
             return
