@@ -30,6 +30,7 @@ def notes(env: Mapping[str, str], here: Checkout, claimed: Sequence[str]) -> lis
     An empty ``claimed`` means the whole worktree. This never raises, because the claim has already been granted.
     """
     try:
+        # If `here` is a submodule, `outer` is its superproject. Claimed paths are relative to that.
         newer = _newer_branches(env, here.outer, claimed or [repo_paths.ROOT])
     except SynapseError as error:
         return [f"other machines were not checked for newer versions: {error}"]
@@ -41,6 +42,7 @@ def notes(env: Mapping[str, str], here: Checkout, claimed: Sequence[str]) -> lis
 
 def _newer_branches(env: Mapping[str, str], here: Checkout, claimed: Sequence[str]) -> list[tuple[_Branch, list[str]]]:
     project = here.project()
+    # The repository belongs to no team, so there are no other machines to ask about.
     if project is None:
         return []
     under = posixpath.commonpath(claimed)
@@ -58,6 +60,7 @@ def _newer_branches(env: Mapping[str, str], here: Checkout, claimed: Sequence[st
     newer = []
     for branch in branches:
         paths = _unmerged_paths(branch, own_commits)
+        # Keep the paths that are claimed, or lie in a claimed directory. `spell` normalises a path as claims do.
         paths = [path for path in paths if scope.intersection(repo_paths.upwards(here.spell(path)))]
         if paths:
             newer.append((branch, paths))

@@ -72,6 +72,8 @@ class CurrentProject:
         if not self.has_changed():
             return False
         here = self._reopen()
+        # Registering the worktree again moves its claims. The hub is also told if our Git hooks (the "guard") are
+        # installed there.
         layers = ["guard"] if here.outer.guarded() else []
         WorktreeRegistry(self._caller, lambda _: layers, self._say).register(here)
         self.namespace, self.shares = here.namespace(), here.shares()

@@ -3,6 +3,8 @@
 `run` claims files, and `with` claims a name (a "lock"). The hub, our background server, grants the claim for a limited
 time: its "lease". In a team, the granting hub (the "owner") may be on another machine. `RunLease` extends the lease,
 notices when the claim is lost, and releases the claim at the end.
+
+The hub identifies a claim by its "task" id and by the "namespace", which is the name of the project.
 """
 
 from __future__ import annotations
@@ -148,6 +150,7 @@ class RunLease:
         if error.reason == "NOT_AUTHORISED":
             with suppress(SynapseError):
                 return not self._is_listed()
+        # `UNGOVERNED` means that no hub is known as the owner of the namespace.
         if error.reason != "UNGOVERNED":
             return False
         teams = read_projects(hub_process.state_dir(self._caller.hub))
@@ -166,6 +169,11 @@ class RunLease:
         self._note_expiry(claim, claim["now"], asked_at)
 
     def _note_expiry(self, claim: Claim, hub_now: float, asked_at: float) -> None:
+        """Record when the lease expires, and when to extend it.
+
+        The hub's clock may differ from ours. So take the time that was left at ``hub_now``, and count it from our
+        ``asked_at``.
+        """
         left_s = claim["lease_expires_at"] - hub_now
         self._expires_at = asked_at + left_s
         self._extend_at = min(self._extend_at, asked_at + left_s / _EXTENSIONS_PER_LEASE)

@@ -37,9 +37,10 @@ class WorktreeRegistry:
 
         Raises: SynapseError.
         """
+        # A submodule is registered as its outermost superproject, `outer`. Any other checkout is its own `outer`.
         outer = here.outer
-        if tree := outer.tree():
-            for known in self._caller.query("/v2/worktrees", worktree=tree).document["worktrees"]:
+        if worktree_id := outer.tree():
+            for known in self._caller.query("/v2/worktrees", worktree=worktree_id).document["worktrees"]:
                 root = repo_paths.from_wire(known["root"])
                 if root == outer.root and known["namespace"] == outer.namespace():
                     return
@@ -60,6 +61,7 @@ class WorktreeRegistry:
             "agent": self._caller.agent,
             "layers": self._layers_of(outer.root),
         }
+        # If the checkout's project (its "namespace") has changed, tell the user what became of its claims.
         if moved := texts.relocation(self._caller.command("/v2/worktrees", body).document, namespace):
             self._say(f"note: {moved}")
 
@@ -67,6 +69,7 @@ class WorktreeRegistry:
         """Give ``outer`` new ids if it has the same ids as ``original``, but is a different checkout."""
         if original.tree() != outer.tree() or os.path.samefile(original.git_dir, outer.git_dir):
             return
+        # Without an id as its argument, `put` stores a new random id.
         checkout_ids.put(outer.git_dir, "worktree")
         if original.namespace() == outer.namespace() and not os.path.samefile(original.common_dir, outer.common_dir):
             checkout_ids.put(outer.common_dir, "repository")

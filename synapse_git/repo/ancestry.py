@@ -1,4 +1,7 @@
-"""Ask Git how commits are related. All functions may raise `CheckoutError`."""
+"""Ask Git how commits are related. All functions may raise `CheckoutError`.
+
+With ``missing="empty"``, a function returns '' instead of raising if Git cannot find a revision.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,10 @@
 """Measure how far a checkout is behind its base branch, and decide whether to advise a rebase.
 
 The "base" is the branch that the checkout's branch will be merged into. It is usually a "mainline": a long-lived branch
-such as main, which has a local and a remote-tracking ref. Nothing here fetches. Start reading at `measure`.
+such as main, which has a local and a remote-tracking ref. The code calls a mainline ``line`` for short. Its
+``published`` ref is the remote-tracking one, or the local one if there is no other.
+
+Nothing here fetches. Start reading at `measure`.
 """
 
 from __future__ import annotations
@@ -64,6 +67,7 @@ def measure(git_dir: str, *, parent: str = "", fetched: bool = False) -> BaseDis
     detected_base = all_bases.of(ref, tip)
     line = _with_tracked_remote(lines, detected_base.line, ref)
     parent_ref = lines.refs.get(LOCAL + parent)
+    # `target` picks one of the mainline's two refs. With `by_pr`, it prefers the remote-tracking ref.
     base = parent_ref or lines.target(line, by_pr=fetched)
     # Use the remote-tracking ref if HEAD is on the local base branch itself. Also use it if both refs are at the same
     # commit, since the next fetch moves only the remote-tracking ref.
@@ -72,6 +76,8 @@ def measure(git_dir: str, *, parent: str = "", fetched: bool = False) -> BaseDis
     if base.name == ref:
         return None
     behind = commit_lists.count(common_dir, f"{tip}..{base.commit}")
+    # A given parent is certain, unless HEAD is itself on a mainline. A detected base is certain if there is only one
+    # candidate.
     is_certain = not lines.of_ref(ref) if parent_ref else detected_base.is_clear
     is_pinned = behind > 0 and _is_pinned(all_bases, line, ref, tip)
     is_movable = is_certain and not is_pinned and not _is_stacked(lines, line, base, branch, tip)
@@ -116,6 +122,7 @@ def _is_pinned(known: Bases, line: Mainline, ref: str, tip: str) -> bool:
     start = known.origins.below_own_commits(ref, tip)
     if not ref.startswith(LOCAL) and all(start != own.commit for own in line.refs):
         return True
+    # The ref is a mainline itself, or its reflog shows that it was created from one.
     is_from_mainline = known.mainlines.of_ref(ref) or known.origins.start(ref)
     return not is_from_mainline and start in ref_lists.tags(known.mainlines.common_dir).values()
 

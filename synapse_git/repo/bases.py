@@ -110,8 +110,7 @@ class Bases:
         upstream = self._upstream(ref)
         if upstream is None or upstream.is_main:
             return None
-        # `git push -u origin HEAD:staging` also sets an upstream, although staging is not the base. So trust the
-        # upstream only if it has a name such as develop, or if the branch was created from it.
+        # If `start` is known, its first item is the mainline from which the branch was created.
         start = self.origins.start(ref)
         if upstream.name in MAIN_NAMES or (start and start[0] == upstream):
             return Base((upstream,), BaseReason.UPSTREAM)
@@ -121,6 +120,8 @@ class Bases:
         """Infer the base from where the branch was created, and from where its history joins a mainline."""
         below_own_commits = self.origins.below_own_commits(ref, tip)
         forked_from = self._forked_from(below_own_commits)
+        # `start` is the mainline and the commit from which the branch was created, or None if the reflog does not show
+        # that.
         start = self.origins.start(ref)
         if start and self._still_begins_at(*start, below_own_commits):
             return Base((start[0],), BaseReason.CREATED)
@@ -174,6 +175,7 @@ def read(common_dir: str) -> Bases:
 
 def _have_other_tips(first: Mainline, second: Mainline) -> bool:
     """Return true if the two mainlines are at different commits, on the remote or in the local branch of ``second``."""
+    # `published` is the remote-tracking ref, or the local ref if the branch exists only locally.
     if first.published.commit != second.published.commit:
         return True
     return second.local is not None and second.local.commit not in {ref.commit for ref in first.refs}

@@ -88,6 +88,7 @@ class BranchOrigins:
     def is_copy(self, ref: str) -> bool:
         """Return true if the branch was created from a remote branch or pull request, and only follows that."""
         log = self.log(ref) if ref.startswith(LOCAL) else []
+        # A branch that a fetch has created, as in `git fetch origin pull/1/head:pr`, has "storing" in its first entry.
         if not log or not (reflogs.created_from(log) or ": storing " in log[-1].message):
             return False
         return all(map(self._follows_remote, log))
@@ -131,7 +132,8 @@ class BranchOrigins:
                 if switch and is_at_creation and switch[2] == branch:
                     return {switch[1]}
             candidates = [*_branches_at(self._logs[head], refs.branch(git_dir), creation)]
-            # If this worktree's HEAD has not been written since then, only its newest candidate counts.
+            # If this worktree has not switched branches since the new worktree was added, only its newest candidate
+            # counts.
             is_unswitched = files.written_at(f"{git_dir}/HEAD") <= added_at < creation.at + 2
             names.update(candidates[:1] if is_unswitched and not refs.uses_reftable(git_dir) else candidates)
         return names

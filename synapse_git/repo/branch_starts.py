@@ -64,11 +64,11 @@ class BranchStarts:
     """
 
     def __init__(self, known: Bases, ref: str) -> None:
-        self._lines = known.mainlines
+        self._mainlines = known.mainlines
         self._origins = known.origins
         self._common_dir = known.mainlines.common_dir
         self._ref = ref
-        self._name = known.mainlines.name_of(ref)
+        self._name = known.mainlines.name_of(ref)  # '' for a detached HEAD
 
     @cached_property
     def log(self) -> list[RefMove]:
@@ -166,8 +166,8 @@ class BranchStarts:
 
     def _resolve(self, name: str) -> Ref | None:
         for full in (name, f"refs/{name}", LOCAL + name, FETCHED + name, f"{FETCHED}{name}/HEAD"):
-            if ref := self._lines.refs.get(full):
-                return self._lines.refs.get(ref.leads_to, ref)
+            if ref := self._mainlines.refs.get(full):
+                return self._mainlines.refs.get(ref.leads_to, ref)
         return None
 
     def _existing(self, name: str) -> list[Ref]:
@@ -177,13 +177,13 @@ class BranchStarts:
         """
         if ref := self._resolve(name):
             return [ref]
-        local = [ref for ref in self._lines.refs if ref.startswith(LOCAL)]
+        local = [ref for ref in self._mainlines.refs if ref.startswith(LOCAL)]
         self._origins.preload(local)
         renamed = f"Branch: renamed {LOCAL}{name} to "
         for full in local:
             if any(move.message.startswith(renamed) for move in self._origins.log(full)):
-                return [self._lines.refs[full]]
-        return [ref for ref in self._lines.refs.values() if self._lines.name_of(ref.name) == name]
+                return [self._mainlines.refs[full]]
+        return [ref for ref in self._mainlines.refs.values() if self._mainlines.name_of(ref.name) == name]
 
     def _deleted(self, name: str) -> list[Ref]:
         """Return a placeholder for the deleted branch ``name``, or [] if that was this branch's pushed copy."""
@@ -194,34 +194,35 @@ class BranchStarts:
 
     def _is_itself(self, ref: Ref) -> bool:
         """Return true if ``ref`` is this branch or its pushed copy. The pushed copy may have another name."""
-        name = self._lines.name_of(ref.name)
+        name = self._mainlines.name_of(ref.name)
         if name == self._name:
             return True
-        if LOCAL + name in self._lines.refs or self._lines.is_long_lived(name):
+        # A branch with a local namesake, or a long-lived one such as main, is not a pushed copy of this branch.
+        if LOCAL + name in self._mainlines.refs or self._mainlines.is_long_lived(name):
             return False
         log = reflogs.of(self._common_dir, ref.name)
         return any(move.message == _PUSHED and move.commit in self.made for move in log)
 
     def _search(self, start: Start, oldest: Sequence[str]) -> list[Parent]:
         """Return the branches that ``start`` may have been taken from, judging by their commits and reflogs."""
-        holders = set(ref_lists.tips(self._common_dir, LOCAL, FETCHED, containing=oldest))
-        holders.intersection_update(self._lines.refs)
+        containing_refs = set(ref_lists.tips(self._common_dir, LOCAL, FETCHED, containing=oldest))
+        containing_refs.intersection_update(self._mainlines.refs)
         # A branch may have dropped those commits since, which only its reflog shows. So also read the reflogs of the
         # most recent branches.
-        newest = sorted(self._lines.refs, key=lambda name: -self._lines.refs[name].committed_at)
-        others = sorted({*holders, *newest[:_MAX_READ_REFLOGS]} - {self._ref})
+        newest = sorted(self._mainlines.refs, key=lambda name: -self._mainlines.refs[name].committed_at)
+        others = sorted({*containing_refs, *newest[:_MAX_READ_REFLOGS]} - {self._ref})
         logs = reflogs.read(self._common_dir, others)
         sought = {start.commit, *oldest}
         candidates = []
         for name in others:
-            ref = self._lines.refs[name]
-            once_held = name in holders or any(move.commit in sought for move in logs[name])
-            if once_held and not ref.leads_to and (had := self._tip_at(ref, logs[name], start)):
+            ref = self._mainlines.refs[name]
+            once_contained = name in containing_refs or any(move.commit in sought for move in logs[name])
+            if once_contained and not ref.leads_to and (had := self._tip_at(ref, logs[name], start)):
                 candidates.append(Parent(ref, had))
 
         def rank(parent: Parent) -> tuple[bool, bool]:
             """Sort branches that were exactly at the start's commit first. In each group, long-lived branches lead."""
-            return parent.had != start.commit, self._lines.of_ref(parent.ref.name) is None
+            return parent.had != start.commit, self._mainlines.of_ref(parent.ref.name) is None
 
         parents = []
         for parent in sorted(candidates, key=rank)[:_MAX_SEARCHED_BRANCHES]:

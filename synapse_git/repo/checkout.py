@@ -22,7 +22,7 @@ from synapse_git.repo.settings import NAMESPACE, boolean
 
 _MAX_RECORD_BYTES = 8192
 _MAX_CONFIG_BYTES = 65_536
-_LANDING = "synapse.land."
+_LAND_SETTINGS_PREFIX = "synapse.land."
 _BARE = re.compile(rb"(?im)^\s*bare\s*=\s*true\s*$")
 
 _FindId = Callable[[str, str], str]
@@ -170,9 +170,9 @@ class Checkout:
 
     def take_outer_settings(self, own: Mapping[str, str]) -> None:
         """Give a submodule the settings of ``outer``, except ``synapse.land.*``, which comes from ``own``."""
-        self.settings = {key: value for key, value in own.items() if key.startswith(_LANDING)}
+        self.settings = {key: value for key, value in own.items() if key.startswith(_LAND_SETTINGS_PREFIX)}
         for key, value in self.outer.settings.items():
-            if not key.startswith(_LANDING):
+            if not key.startswith(_LAND_SETTINGS_PREFIX):
                 self.settings[key] = value
 
     def tree(self, *, create: bool = False) -> str:
@@ -210,6 +210,7 @@ class Checkout:
 
     def project(self) -> Project | None:
         """Return the team project that this repository belongs to, or None. Raises as `namespace` does."""
+        # The binding says which hub grants this repository's claims. Its `state` is that hub's state directory.
         binding = checkout_ids.read(self.outer.common_dir)
         projects = read_projects((binding and binding.state) or hub_process.state_dir(os.environ))
         if configured := self.settings.get(NAMESPACE.key):
@@ -256,12 +257,15 @@ class Checkout:
         """Return true if the guard was installed here, even if Git now bypasses it or some hooks were replaced."""
         if is_ours(self.common_dir + "/hooks/pre-applypatch") or self.guarded() or self.guarded("pre-applypatch"):
             return True
+        # Our hooks may also be in a separate directory of "stand-ins", to which the repository's configuration points
+        # Git.
         return layout.includes_stand_ins(self.common_dir)
 
     def displaced(self) -> str:
         """Explain why Git does not use the installed guard. Return '' if Git does, or if none was installed."""
         hooks = self.settings.get("core.hookspath", "")
         if self.guarded() and self.guarded("pre-push"):
+            # The configured directory of hooks records the repository that we made it for. That may be another one.
             is_elsewhere = bool(hooks) and layout.stand_ins_owner(hooks) not in ("", os.path.realpath(self.common_dir))
             return "the guard was not reinstalled after this repository was copied or moved" if is_elsewhere else ""
         if not self.installed():
@@ -350,7 +354,7 @@ def locate(cwd: str, env: Mapping[str, str]) -> Directories:
     question = git.GitProcess(["-C", cwd, "rev-parse", "--path-format=absolute", *ask], clean, discovers=True)
     status, output, complaint = question.finish()
     if status:
-        raise CheckoutError(_unusable(cwd, complaint, clean))
+        raise CheckoutError(_explain_unusable(cwd, complaint, clean))
     lines = output.removesuffix(b"\n").split(b"\n")
     # A directory's name contains a newline, so the lines are ambiguous. Ask for each directory separately.
     if len(lines) != len(ask):
@@ -358,7 +362,7 @@ def locate(cwd: str, env: Mapping[str, str]) -> Directories:
     return Directories(*map(os.fsdecode, lines))
 
 
-def _unusable(cwd: str, complaint: str, env: Mapping[str, str]) -> str:
+def _explain_unusable(cwd: str, complaint: str, env: Mapping[str, str]) -> str:
     """Turn Git's error about ``cwd`` into a message that tells the user what to do."""
     if "not a git repository" in complaint:
         return f"{os.path.normpath(cwd)} is not in a Git repository. Run this in one, or name it: synapse-git -C DIR …"

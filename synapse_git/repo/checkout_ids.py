@@ -150,6 +150,7 @@ def ensure(git_dir: str, name: str) -> str:
     """
     identity = lookup(git_dir, name)
     if not identity:
+        # A record that `lookup` has rejected was copied from another checkout, and must be overwritten.
         copied = recall(git_dir, name, _parsed_identity, "") is not None
         _write(copies(git_dir, name)[0], _encode_identity(git_dir, os.urandom(_ID_BYTES).hex()), exclusive=not copied)
         identity = lookup(git_dir, name)
@@ -259,6 +260,7 @@ def bind(env: Mapping[str, str], common_dir: str, hub_id: str) -> None:
     # If SYNAPSE_HUB is a URL, it names the hub of the state directory, because the token for the URL is stored there.
     is_other_hub = configured and configured != recorded_socket and "://" not in configured
     bound = Binding("", hub_id, configured) if is_other_hub else Binding(state, hub_id, recorded_socket)
+    # Keep the bindings of the other sides, whose hubs are not visible from here.
     others = [binding for binding in bindings(common_dir) if binding.hub_id != hub_id and binding.is_elsewhere()]
     first, *later = thinned([*others, bound], lambda binding: binding.state)
     keep(common_dir, HUB, os.fsencode("\0".join(first)))
