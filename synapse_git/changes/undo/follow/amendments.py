@@ -65,6 +65,7 @@ def take_along(
     texts_by_rule: dict[_Rule, set[bytes]] = {_rewritten_by_hooks: set(), _corrected: set()}
     for write in writes:
         version = write.result
+        # Give up if a version was not kept, or is not text. A mode of 0 means that this write deleted the file.
         if version is None or (version.mode and not steps.is_text(version)):
             return Amended(writes)
         rule: _Rule | None = None
@@ -79,10 +80,13 @@ def take_along(
                 texts_by_rule[rule] |= set(_texts(amended)).difference(before)
                 result.append(Write(turn, amended))
                 lines = file_versions.written(lines, turn, _texts(amended), ())
+                # The whole write was an amendment, so there is no second part.
                 if amended == version:
                     continue
         result.append(write)
         writer = turn if write.writer in turns else write.writer
+        # Track who owns each line after this write. If the write is an undo, drop the undone writers' changes, provided
+        # that this gives the same text.
         after_undo = file_versions.after_undo(lines, write.undoes, _texts(version))
         lines = after_undo or file_versions.written(lines, writer, _texts(version), write.places)
     return Amended(result, frozenset(texts_by_rule[_rewritten_by_hooks]), frozenset(texts_by_rule[_corrected]))
@@ -117,6 +121,7 @@ def _rewritten_by_hooks(present: Sequence[Line], hunk: Hunk, turn: Writer) -> li
 def _corrected(present: Sequence[Line], hunk: Hunk, turn: Writer) -> list[bytes]:
     """Return the old lines of the user's ``hunk``, with only the corrections of the turn's lines applied."""
     old = present[hunk.start : hunk.end]
+    # The agents who wrote the lines on both sides of the hunk. Text that the user adds between them is a correction.
     enclosing_agents = line_corrections.enclosing_agents(reversed(present[: hunk.start]), present[hunk.end :])
     if any(not line.added_by and line_matching.is_significant(line.text) for line in old):
         # Editing a line from before the turn is not a correction, even if it lies between two of the turn's lines.

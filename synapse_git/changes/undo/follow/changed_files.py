@@ -31,6 +31,7 @@ class ChangedFiles:
         paths = {file.path for file in self._work.files()}
         paths.update(self._committed_paths())
         changed = []
+        # Leave out the files that are marked assume-unchanged or skip-worktree.
         for path in sorted(paths - self._work.tree.hidden_paths()):
             then, now = self._version_then(path), present_version(self._work, path)
             if not self._versions.is_same(then, now):
@@ -40,6 +41,7 @@ class ChangedFiles:
     def _version_then(self, path: str) -> VersionRef:
         """Return the version that the file had at ``since``."""
         in_base = VersionRef.of_git(path, index.file_at(self._work.tree, self.base, path))
+        # The edit history yields the file's recorded changes ("entries") newest first.
         for stored in self._work.store.entries_of(self._work.worktree, path):
             if stored.entry.at > self._since:
                 continue

@@ -51,7 +51,9 @@ def find(work: Work, path: str, file: FileWork | None, strip: OwnerFilter) -> La
         entries.insert(0, entry)
     if not entries:
         return None
+    # `Entry.owners` are the writers who had uncommitted changes in the file before that entry.
     had_lines = strip(entries[0].owners) != entries[0].owners
+    # `chain` is an iterator, so this searches only the entries older than the one that ended the loop.
     wrote_earlier = any(_is_chosen(entry, strip) for entry in chain)
     return LastWrites(entries, are_all=not had_lines and not wrote_earlier)
 
@@ -101,13 +103,16 @@ def outdated_version(work: Work, file: FileWork, earlier_path: str, strip: Owner
             # Only some turns (prompts) of an agent were undone. The line owners name the agent, but not the turn.
             return None
         elif entry.undone:
+            # `entry.undone` is the file's state before an undo. Those who had changes then, and have none now, were
+            # undone.
             undone |= entry.undone.ownership.owners - file.owned.writers
         else:
             later_writers |= {entry.writer}
     if first is None or first.path != earlier_path or not undone or strip(later_writers) - undone:
         return None
     before = owners_before(work, first.entry, file)
-    if before is None or before.lines is None or _in_head(before.lines) != _in_head(file.owned.lines or ()):
+    # The line owners from then and from now must refer to the same version in HEAD.
+    if before is None or before.lines is None or _head_content(before.lines) != _head_content(file.owned.lines or ()):
         return None
     return Outdated(before.lines, undone)
 
@@ -123,11 +128,13 @@ def _leading_to_now(work: Work, path: str, file: FileWork | None) -> Iterator[En
             if not entry.clean:
                 return
             content, at_head = _identity(entry.after), entry.at_head
+        # Stop at a change that was made on top of another version in HEAD. Old entries have None for `at_head`.
         if entry.at_head not in (None, at_head):
             return
         if entry.kind in REPEATING or _identity(entry.after) != content:
             continue
         yield entry
+        # This change started from HEAD's version, so the chain is complete.
         if entry.before is None:
             return
         content = _identity(entry.before)
@@ -149,5 +156,5 @@ def _identity(copy: Copy) -> str:
     return copy.blob if copy.mode else "missing"
 
 
-def _in_head(lines: Sequence[Line]) -> bytes:
+def _head_content(lines: Sequence[Line]) -> bytes:
     return separation.join(head_texts(lines))

@@ -5,6 +5,7 @@ history records a rename as two entries, a deletion and a creation, which this m
 with other commits, as in a pull, has no entries. It is taken from Git's log, or found by comparing contents.
 
 Start at `Lineages.starting_at`. The "chosen" turns are those being undone. A turn is an agent's work on one prompt.
+A version whose ``mode`` is 0 stands for a missing file. A change whose ``stored`` is None has no history entry.
 """
 
 from __future__ import annotations
@@ -115,6 +116,7 @@ class Lineages:
         self._work = work
         self._versions = versions
         self._turns = turns
+        # Go back to the start of the agent's other turns that were undone since, if one of those began earlier.
         self._since = turns.start_of(turns.undone_since)
         self._through_commits = through_commits
         self._chosen_ids = {stored.id for stored in chosen}
@@ -164,10 +166,12 @@ class Lineages:
             if not self._vanishes(change.after, rest):
                 continue
             path = self._renamed_to(change.after)
+            # Go on if no new name was found, or if an unrecorded change would only lead back to one of the file's own
+            # names.
             if not path or (change.stored is None and path in lineage.paths):
                 continue
-            if later_own := [later for later in rest if _id(later) in self._chosen_ids]:
-                successors += self._by_entries({later_own[0].after.path: _id(later_own[0])})[:1]
+            if later_chosen := [later for later in rest if _id(later) in self._chosen_ids]:
+                successors += self._by_entries({later_chosen[0].after.path: _id(later_chosen[0])})[:1]
             lineage = self._continued_at(path, before, last_id)
         return lineage, successors
 
@@ -237,6 +241,7 @@ class Lineages:
                     links[_id(earlier[-1])] = _id(later[0])
         lineages = []
         continuations = set(links.values())
+        # Begin with the stays that continue no other, so that each route starts at a file's first stay.
         for start in sorted(stays, key=lambda start: (start in continuations, start)):
             route = []
             following = start
@@ -306,8 +311,7 @@ class Lineages:
         change = self._versions.change(stored)
         if not (self._through_commits and stored.entry.discarded_by_move):
             return change
-        # A reset to other commits discarded the file's changes. What those commits brought into the file is not the
-        # writer's change. So let the change end at the version that HEAD had before the reset.
+        # `entry.base` is HEAD's version before the change, as "MODE BLOB", or '' if HEAD had no such file.
         mode, _, blob = stored.entry.base.partition(" ")
         in_head = TreeEntry(int(mode, 8), blob) if blob else None
         return change._replace(after=VersionRef.of_git(stored.path, in_head))
@@ -321,13 +325,15 @@ class Lineages:
         if deletion is None or change.after.mode or not old.mode:
             return None
         is_committed = not all(self.has_same_head(step.stored) for step in (*earlier, change) if step.stored)
+        # HEAD still has the old name, and has changed that file since. So the rename is neither fully committed nor
+        # fully uncommitted.
         if is_committed and not self._through_commits and self._is_in_head(deletion.path):
             return None
 
-        def may_follow(creation: Stored) -> bool:
+        def may_be_other_half(creation: Stored) -> bool:
             # A committed turn may have copied the file in one call, and deleted it in another.
             spans_calls = is_committed and self._through_commits and {creation.id, deletion.id} <= self._chosen_ids
-            if not self._may_follow(creation, deletion, spans_calls=spans_calls and _is_creation(creation.entry)):
+            if not self._may_be_rename(creation, deletion, spans_calls=spans_calls and _is_creation(creation.entry)):
                 return False
             if is_committed and self._through_commits:
                 arrival = self._versions.change(creation)
@@ -341,13 +347,13 @@ class Lineages:
         # First look for exactly the deleted content. If a rename is committed at once, the history never sees the new
         # path missing, and its entry is not a creation. Then only the content identifies it.
         equal = self._arrivals_by_blob.get(old.blob, ())
-        exact = list(filter(may_follow, equal))
+        exact = list(filter(may_be_other_half, equal))
         if not is_committed:
             exact = [stored for stored in exact if _is_creation(stored.entry)]
         if exact:
             return min(exact, key=lambda stored: _distance(stored, deletion))
         # Otherwise look for a new file with similar content. Try files with the same base name first.
-        candidates = [stored for stored in self._arrivals if _is_creation(stored.entry) and may_follow(stored)]
+        candidates = [stored for stored in self._arrivals if _is_creation(stored.entry) and may_be_other_half(stored)]
         name = deletion.path.rpartition("/")[2]
         candidates.sort(key=lambda stored: (stored.path.rpartition("/")[2] != name, _distance(stored, deletion)))
         for stored in candidates[:_MAX_ARRIVALS]:
@@ -358,7 +364,7 @@ class Lineages:
     def _is_same_file(self, old: VersionRef, new: VersionRef) -> bool:
         return same_file.is_same(self._texts(old), self._texts(new))
 
-    def _may_follow(self, creation: Stored, deletion: Stored, *, spans_calls: bool) -> bool:
+    def _may_be_rename(self, creation: Stored, deletion: Stored, *, spans_calls: bool) -> bool:
         """Return true if the two entries may be the halves of one rename, judging by their writers and timing.
 
         With ``spans_calls``, the entries need not be from the same tool call or moment.
@@ -437,5 +443,9 @@ def _is_first_edit(entry: Entry) -> bool:
 
 
 def _is_creation(entry: Entry) -> bool:
+    """Return true if the entry created a file that Git does not ignore.
+
+    ``entry.before`` is None if the file equalled HEAD's version. ``entry.at_head`` is '' if HEAD had no such file.
+    """
     was_missing = not entry.before.mode if entry.before else entry.is_from_head and entry.at_head == ""
     return was_missing and bool(entry.after.mode) and not entry.ignored

@@ -2,6 +2,8 @@
 
 This happens before renames are detected. Otherwise a deletion and its reversal, such as the stash of a new file and its
 pop, would look like renames. Each function takes and returns changes, oldest first.
+
+A "recovery" is a change that brought back a lost or undone version, such as a redo.
 """
 
 from __future__ import annotations
@@ -34,7 +36,8 @@ def without_undone(
 ) -> list[FileStep]:
     """Drop the changes of turns that an earlier undo has reversed exactly, and drop that undo.
 
-    A turn is an agent's work on one prompt. The changes of ``turns``, which are being undone now, are kept.
+    A turn is an agent's work on one prompt. The changes of ``turns``, which are being undone now, are kept. So is any
+    change for which ``may_drop`` returns false.
     """
     result: list[FileStep] = []
     # A recovery that is still in the list may reverse an undo before it. That undo is needed to work out who wrote each
@@ -42,6 +45,8 @@ def without_undone(
     recoveries_ahead = sum(_kind(change) is EntryKind.RECOVERY for change in changes)
     for change in changes:
         recoveries_ahead -= _kind(change) is EntryKind.RECOVERY
+        # If this change is an undo, find the turns that it took out, other than `turns`. Then walk back over their
+        # changes.
         undone = turns.strip(turns.undone_by(change.stored))
         start = len(result)
         while undone and start and not recoveries_ahead:
@@ -74,6 +79,7 @@ def without_stashing(versions: FileVersions, changes: Sequence[FileStep]) -> lis
         if change.moved == "stash" and result:
             stash_at = len(result)
         elif change.stored and change.stored.entry.author.how != "git":
+            # Somebody has edited the file since the stash. Merging the stash with its pop would drop that edit.
             stash_at = None
         result.append(change)
     return result
@@ -86,6 +92,7 @@ def without_repeated_deletions(changes: Sequence[FileStep]) -> list[FileStep]:
     """
     result: list[FileStep] = []
     for change in changes:
+        # A mode of 0 means that the file is missing.
         is_repeated = bool(result) and not result[-1].after.mode and not change.after.mode
         if not (is_repeated and change.stored and _may_be_reset(change.stored.entry)):
             result.append(change)

@@ -3,6 +3,10 @@
 A "turn" is an agent's work on one prompt, and the "chosen" turns are those being undone. The history records who added
 or removed each line (its "owners"), but not in which turn. So the file is "replayed": its recorded changes are applied
 again, with each turn as a separate writer.
+
+A replay has three more writers. `UNDO` stands for an earlier undo, and `PUT_ASIDE` for an undo and its redo. `LATER`
+stands for a change that has no history entry, such as one from a pull. ``strip`` removes the chosen turns from a set of
+writers.
 """
 
 from __future__ import annotations
@@ -64,6 +68,7 @@ class TurnFile:
         self._is_filtered = is_filtered
         self._path = lineage.paths[-1]
         self._chosen_entries = [stored.entry for stored in lineage.entries if turns.includes(stored)]
+        # The history's latest record of the file. It is None if the file equals HEAD's version.
         self._state = work.store.file(work.worktree, self._path)
         self._now = self._present_version()
         self._uncommitted = Uncommitted(work, versions, turns, lineage)
@@ -80,6 +85,7 @@ class TurnFile:
 
     def part(self) -> FilePart:
         """Return the facts about the chosen turns in this file. Raises: CheckoutError."""
+        # The file's name before the changes, after the undo, and now. '' means that the file does not exist.
         paths = Paths(self._lineage.path_in_head, self._path_without_turns(), self._path if self._now.mode else "")
         part = FilePart(self._path, paths, is_filtered=self._is_filtered)
         if self._is_inherited():
@@ -121,6 +127,7 @@ class TurnFile:
                 return replace(part, obstacles=[KeptChange(self._path, "failed", detail=_NO_VERSION)])
             return replace(part, obstacles=[KeptChange(self._path, "no_copy")])
         writes = TurnWrites(self._versions, self._turns, head, self._may_be_committed)
+        # Only the user may have their own corrections undone too. `request.actor` is set if an agent asks.
         amended = writes.of(first, changes, with_corrections=request.with_corrections and not request.actor)
         has_writes = any(write.writer in self._turns.writers for write in amended.writes)
         if not has_writes and part.paths.result == self._path:
@@ -138,7 +145,7 @@ class TurnFile:
             timeline=Timeline(first, amended.writes),
             lines=lines,
             taken_along=amended.by_hooks | amended.corrections | self._brought_back(),
-            corrections=self._places_of(amended.corrections, lines or ()),
+            corrections=self._ranges_of(amended.corrections, lines or ()),
         )
 
     def _with_owners(self, part: FilePart, timeline: Timeline) -> FilePart:
@@ -150,6 +157,7 @@ class TurnFile:
         # Say an earlier turn added lines, a later turn deleted them, and the earlier turn was then undone. That undo
         # did not change this file, and left no entry here. So apply it to the replayed lines now.
         lines = file_versions.after_undo(part.lines, undone, line_owners.current(part.lines)) or part.lines
+        # If the other writers are only undos and undone turns, and own no line any more, nobody else has changes here.
         if others <= {UNDO, PUT_ASIDE, *undone} and not strip(line_owners.owners(lines)):
             others = NOBODY
         part = replace(part, others=others, lines=None, mode=part.now.mode)
@@ -219,17 +227,17 @@ class TurnFile:
         lines = file_versions.replayed(timeline.first, earlier)
         return Outdated(lines, undone) if lines else None
 
-    def _places_of(self, texts: Collection[bytes], lines: Sequence[Line]) -> list[LineRange]:
+    def _ranges_of(self, texts: Collection[bytes], lines: Sequence[Line]) -> list[LineRange]:
         """Return the ranges in which the turns have added lines with these ``texts``."""
-        places: list[LineRange] = []
+        ranges: list[LineRange] = []
         for number, line in enumerate((line for line in lines if not line.removed_by), 1):
             if line.text not in texts or not line.added_by & self._turns.writers:
                 continue
-            if places and places[-1].last == number - 1:
-                places[-1] = places[-1]._replace(last=number)
+            if ranges and ranges[-1].last == number - 1:
+                ranges[-1] = ranges[-1]._replace(last=number)
             else:
-                places.append(LineRange(self._path, number, number))
-        return places
+                ranges.append(LineRange(self._path, number, number))
+        return ranges
 
     def _earlier_owners(self) -> Owned | None:
         """Return the owners from before the turns, if this is a filtered file in which several writers had changes.
@@ -277,6 +285,7 @@ class TurnFile:
         if self._uncommitted.head.mode or UNDO not in others:
             return False
         for stored in self._work.store.entries_of(self._work.worktree, self._path):
+            # Entries come newest first. Stop at the one that created the file.
             if stored.entry.is_from_head or (stored.entry.before and not stored.entry.before.mode):
                 return stored.entry.after.size > 0
         return False
@@ -297,6 +306,7 @@ class TurnFile:
         last = self._lineage.changes[-1]
         if not (self._may_be_committed and last.stored and self._turns.undone_by(last.stored) >= self._turns.writers):
             return False
+        # `entry.owners` are those who had uncommitted changes in the file before that undo.
         took_uncommitted_lines = any(owner.may_be(self._turns.agent) for owner in last.stored.entry.owners)
         return not took_uncommitted_lines and self._versions.is_same(last.after, self._now)
 

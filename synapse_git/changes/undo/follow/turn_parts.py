@@ -26,6 +26,7 @@ def find(work: Work, versions: FileVersions, choice: Choice, turns: ChosenTurns)
     """
     request = choice.request
     entries = _chosen_entries(work, turns, with_committed=request.committed)
+    # A `Lineage` is one file's history across its renames. `request.committed` asks to undo committed changes too.
     follower = Lineages(work, versions, turns, entries, through_commits=request.committed)
     # Start each replay at the earlier turns that have been undone since. Otherwise, if the chosen turns had removed or
     # moved a line of such a turn, this undo would bring that line back.
@@ -47,6 +48,7 @@ def find(work: Work, versions: FileVersions, choice: Choice, turns: ChosenTurns)
         )
         files.append(file)
         needed += file.versions
+    # This writes no file. It makes `versions` return these versions with Git's filters and line endings applied.
     versions.check_out(needed)
     return [file.part() for file in files]
 
@@ -63,6 +65,7 @@ def _chosen_entries(work: Work, turns: ChosenTurns, *, with_committed: bool) -> 
     for stored in filter(turns.includes, turns.entries):
         if stored.worktree not in worktrees or stored.entry.ignored:
             continue
+        # A file is hidden if it is marked assume-unchanged or skip-worktree.
         if with_committed or not work.is_hidden(stored.path):
             entries.append(stored)
     return entries
@@ -70,6 +73,7 @@ def _chosen_entries(work: Work, turns: ChosenTurns, *, with_committed: bool) -> 
 
 def _may_be_committed(work: Work, follower: Lineages, lineage: Lineage) -> bool:
     """Return true if HEAD may have some of the changes in ``lineage``."""
+    # The file has no uncommitted changes, or it has a rename that the history did not record.
     if work.file(lineage.paths[-1]) is None or any(rename.stored is None for rename in lineage.renames):
         return True
     return not all(stored.worktree == work.worktree and follower.has_same_head(stored) for stored in lineage.entries)

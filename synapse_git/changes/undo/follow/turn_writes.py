@@ -1,7 +1,8 @@
 """Prepare a file's recorded changes for a replay: give each its writer, and drop those that cancel out.
 
 A "replay" applies the changes again to learn who wrote each line. In it, each "turn" (an agent's work on one prompt) is
-a separate writer. `LATER` is the writer of whatever came with other commits, as in a pull.
+a separate writer. `LATER` is the writer of whatever came with other commits, as in a pull. `PUT_ASIDE` is the writer of
+an undo and of the recovery that reversed it.
 """
 
 from __future__ import annotations
@@ -55,7 +56,10 @@ class TurnWrites(NamedTuple):
             # too.
             writes = [write for write in writes if write.result or write.writer in self.turns.writers]
             writes = self._without_absences(first, writes)
+        # Drop the writes that were taken back later, so that each line still belongs to whoever wrote it first.
         writes = file_versions.without_detours(first, writes, self.turns.writers)
+        # Split off what commit hooks or the user's corrections changed in the turns' lines, and attribute it to the
+        # turns.
         return amendments.take_along(first, writes, self.turns.writers, by_hooks, with_corrections=with_corrections)
 
     def _write(self, change: FileStep) -> Write:
@@ -92,6 +96,7 @@ class TurnWrites(NamedTuple):
             entry = change.stored.entry
             if entry.kind is not EntryKind.EDIT:
                 return entry.kind is EntryKind.HOOK
+            # An agent is known to have made this edit itself.
             if entry.writer.agents and not entry.writer.is_guess:
                 return False
         # When the user commits, a hook's write looks like a save in the editor. So it counts as a hook's only if its
@@ -117,6 +122,7 @@ class TurnWrites(NamedTuple):
         if sum(write.writer == LATER for write in writes) < 2:
             return list(writes)
         result: list[Write] = []
+        # The footprint has the hunks that the turns have made so far. `count_in` counts how many of them a version has.
         footprint, previous = Footprint(first, first), first
         # The index in `result` of the write with which the turns' changes left the checkout.
         left_at = None
@@ -140,4 +146,5 @@ def _came_with_head(entry: Entry) -> bool:
     """Return true if Git changed the file along with HEAD, as in a pull."""
     # The history marks such a change only during an agent's tool call. It records the user's pull as a save.
     is_users_save = entry.kind is EntryKind.EDIT and not entry.writer.agents
+    # `rebased` means that HEAD's version of the file changed too, for whatever reason.
     return entry.kind is EntryKind.HEAD_MOVE or (is_users_save and entry.rebased)

@@ -47,6 +47,8 @@ class Uncommitted:
             # The file has an uncommitted rename. Such a rename is followed only if HEAD's version has not changed.
             return
         entries = lineage.entries
+        # `rebased` means that HEAD's version changed along with the entry. The entry before it then has the earlier
+        # version.
         previous = work.store.entry_before(entries[0]) if entries[0].entry.rebased else None
         self.head_then = versions.at_head(previous or entries[0])
         self.head_has_moved = {self.head_then, *map(versions.at_head, entries)} != {self.head}
@@ -56,9 +58,12 @@ class Uncommitted:
 
         A change from before the file last equalled HEAD's version cannot be uncommitted.
         """
+        # The history has no state for a file that equals HEAD's version.
         if self._work.store.file(self._work.worktree, self._path) is None or self._came_back_from_commit:
             return []
         changes = self._lineage.changes
+        # Count the changes since the file last equalled HEAD's version. A time during which the changes were stashed,
+        # or were undone and later redone, does not end the count.
         count = file_versions.since_clean(undo_reversals.with_redos_as_pops(map(_as_entry, reversed(changes))))
         since_clean = changes[len(changes) - count :]
         return list(dropwhile(lambda change: not self._turns.includes(change.stored), since_clean))
@@ -168,10 +173,10 @@ class Uncommitted:
         """
         if self._lineage.renames or UNDO in line_owners.owners(lines):
             return None
-        exact = self._turns.by_turn.replay(self._path)
-        if exact is None or line_owners.current(exact) != line_owners.current(lines):
+        full_replay = self._turns.by_turn.replay(self._path)
+        if full_replay is None or line_owners.current(full_replay) != line_owners.current(lines):
             return None
-        return exact if self._own_lines(exact) <= self._own_lines(lines) else None
+        return full_replay if self._own_lines(full_replay) <= self._own_lines(lines) else None
 
     def _by_recorded_owners(self, lines: Sequence[Line]) -> list[Line] | None:
         """Return ``lines`` without the marks of committed changes, judging by the history's own record of each line.
@@ -223,5 +228,6 @@ def _as_entry(change: FileStep) -> Entry:
     A rename is recorded as the creation of a new file. That entry would wrongly end the search for earlier changes.
     """
     if change.stored is None or change.before.path != change.after.path:
+        # `late` keeps the placeholder from counting as a change that started from HEAD's version.
         return Entry(at=0.0, late=True)
     return change.stored.entry

@@ -2,6 +2,8 @@
 
 A "writer" is an agent or the user. The history already records who added or removed each line (its "owners"), so the
 changes need not be replayed. The function ``strip`` removes the undone writer from a set of owners. Start at `find`.
+
+`Owned.whole` has the owners of any change that the lines do not describe, such as a rename or a new mode.
 """
 
 from __future__ import annotations
@@ -38,9 +40,11 @@ def find(work: Work, versions: FileVersions, choice: Choice) -> list[FilePart]:
     for path, file in files.items():
         if matches(path, request.pathspecs) and any(map(request.selects, file.owned.writers)):
             writers_files[path] = file
+    # The new path of each renamed file, by its old path. `file.origin` is set if the file was renamed.
     new_names = {file.origin.file.path: path for path, file in writers_files.items() if file.origin}
     earlier_versions = WriterVersions(work, versions, choice, files).find(writers_files, new_names)
     for old_name, new_name in list(new_names.items()):
+        # A target of None stands for HEAD's version, and `MISSING` for no file.
         if old_name in earlier_versions and earlier_versions[new_name].target not in (None, MISSING):
             # The rename overwrote another file, so each path gets its own earlier version back.
             del new_names[old_name]
@@ -67,6 +71,7 @@ def find(work: Work, versions: FileVersions, choice: Choice) -> list[FilePart]:
 def _begin_part(choice: Choice, file: FileWork) -> FilePart:
     """Return a `FilePart` with the facts that do not depend on how the file is undone."""
     staying = choice.strip(file.owned.writers)
+    # The owners that the request names, but whose changes stay all the same.
     spared = list(filter(choice.request.selects, staying))
     left = []
     if any(map(choice.request.is_unconfirmed, spared)):
@@ -107,6 +112,7 @@ def _with_earlier(work: Work, part: FilePart, file: FileWork, earlier: EarlierVe
 def _by_owners(work: Work, part: FilePart, file: FileWork, strip: OwnerFilter, *, is_renamed: bool) -> FilePart:
     """Complete ``part`` from the recorded owners, for a file that has no earlier version to go back to."""
     others = strip(file.owned.writers)
+    # None of the file's changes is to be undone.
     if others == file.owned.writers:
         return part
     # The file is a second copy of a renamed file.
@@ -115,6 +121,7 @@ def _by_owners(work: Work, part: FilePart, file: FileWork, strip: OwnerFilter, *
     if GITLINK in (file.mode, file.base and file.base.mode):
         return replace(part, left=[*part.left, KeptChange(file.path, "submodule")])
     if not others and not is_renamed:
+        # Nobody else has changes in the file, so it goes back to HEAD's version.
         return _with_earlier(work, part, file, EarlierVersion(None, raw=False), strip)
     if file.divisible_lines is None:
         return _in_one_piece(part, file, strip)
@@ -176,6 +183,8 @@ def _shared_lines(file: FileWork, strip: OwnerFilter) -> list[KeptChange]:
 def _flaws_of_owners(file: FileWork, strip: OwnerFilter) -> Iterator[KeptChange]:
     """Yield the reasons why the recorded owners cannot be relied on to undo this file."""
     rest = hunks.remainder(file.owned.lines or (), strip)
+    # A "touch-up" records that somebody renamed an identifier or reformatted lines. Look for an uncommitted one by the
+    # undone writer that is still there after the undo.
     for line, touch_up in line_owners.touch_ups(rest.lines):
         if line.touch_up and not (touch_up.committed or strip(touch_up.by)):
             detail = "a later rename or reformatting depends on this one"

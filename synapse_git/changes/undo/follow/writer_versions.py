@@ -8,6 +8,9 @@ changed a binary file. In these cases the earlier version is exact.
 Lines that moved between two files must go back in both files or in neither. So `WriterVersions.find` judges all files
 together. In this module, "code" means the fingerprints (texts without layout) of the lines that have a letter or digit.
 The function ``strip`` removes the undone writer from a set of owners.
+
+A `Trail` has the history entries of one path: those to undo (``own``), and all other entries since (``others``). An
+entry's ``before`` is None if the file equalled HEAD's version. Its ``at_head`` is '' if HEAD had no such file.
 """
 
 from __future__ import annotations
@@ -74,6 +77,8 @@ class WriterVersions:
             own: the paths of the files that have lines of the writer.
             new_names: the new path of each renamed file, keyed by its old path.
         """
+        # Keep only the renames that are the writer's alone. `owned.whole` has the owners of changes to the file as a
+        # whole.
         renames = {old: new for old, new in new_names.items() if not self._strip(self._files[new].owned.whole)}
         named_trails = self._choice.named_trails(renames)
         undisturbed = self._undisturbed(named_trails)
@@ -103,9 +108,9 @@ class WriterVersions:
 
     # ---- one file ----
 
-    def _undisturbed(self, written: Mapping[str, Trail]) -> set[str]:
+    def _undisturbed(self, named_trails: Mapping[str, Trail]) -> set[str]:
         """Return the paths that had no changes but the user's, and that only the undone agent has changed since."""
-        users_trails = trails.in_persons_files(self._work, written)
+        users_trails = trails.in_persons_files(self._work, named_trails)
         if not any(trail.own[0].before for trail in users_trails.values()):
             # All of these files started from HEAD's version, which the line owners lead back to as well.
             return set()
@@ -186,8 +191,10 @@ class WriterVersions:
     def _before(self, path: str, entries: Sequence[Entry]) -> _Candidate | None:
         """Return the version before ``entries`` as a candidate, or None if the history has not kept it."""
         first, file, in_head = entries[0], self._files.get(path), self._in_head(path)
-        is_out_of_sight = file is None and self._work.store.file(self._work.worktree, path)
-        if is_out_of_sight or GITLINK in (in_head and in_head.mode, file and file.mode):
+        # The history has a record of the file, but it is not among the changed files. So Git ignores it or hides its
+        # changes.
+        is_ignored_or_hidden = file is None and self._work.store.file(self._work.worktree, path)
+        if is_ignored_or_hidden or GITLINK in (in_head and in_head.mode, file and file.mode):
             return None
         earlier = EarlierVersion(None, TimeSpan.before(first), raw=False)
         if first.before is None and not (file and self._strip(file.owned.writers)):
@@ -203,6 +210,7 @@ class WriterVersions:
         code, planned = _code_of(version.content), _code_of(by_owners.content)
         moved_in = (planned - code).keys() & self._others_code(file)
         moved_out = code - planned - _code_of(head.content)
+        # `entry.lost` has the earlier changes that the entry overwrote, and that survive nowhere.
         for entry in entries:
             for hunk in entry.lost:
                 moved_out -= Counter(hunk.added)
@@ -242,6 +250,8 @@ class WriterVersions:
         returning = candidate.code - _code_of((self._by_owners(file) or MISSING).content).keys()
         lines = file.owned.lines or ()
         newly_removed = _code(line.text for line in lines if strip(line.removed_by) and not line.added_by)
+        # Leave out the lines of HEAD that had already been removed before `first`. Only a run of removed lines has
+        # `texts`.
         for run in (first.ownership and first.ownership.runs) or ():
             if not run.added_by:
                 newly_removed -= _code(run.texts)
@@ -292,6 +302,7 @@ class WriterVersions:
         """
         removed: set[bytes] = set()
         for trail in self._choice.trails.values():
+            # Only a file that HEAD did not have, and that is now gone from this path, had an interim name.
             if trail.own[0].at_head or trail.own[-1].after.mode:
                 continue
             for entry in trail.others:

@@ -46,13 +46,15 @@ def with_new_indentation(lines: Sequence[Line], strip: OwnerFilter) -> list[Line
     """If somebody has reindented the whole file, reindent the lines that the undo brings back in the same way."""
     if not strip(line_owners.owners(lines)):
         return list(lines)
-    models = _reindented(lines, strip)
+    example_lines = _reindented(lines, strip)
     result = []
     for line in lines:
         is_returning = line.removed_by and not line.added_by and not strip(line.removed_by)
-        if is_returning and line.text.strip() and (model := models.get(indentation(line.text))):
-            text = indentation(model.text) + line.text.lstrip()
-            result += [line._replace(removed_by=model.added_by), Line(text, model.added_by, line.removed_by)]
+        if is_returning and line.text.strip() and (example := example_lines.get(indentation(line.text))):
+            text = indentation(example.text) + line.text.lstrip()
+            # Treat the old line as replaced by whoever reindented. Its reindented copy counts as removed by the turns,
+            # so the undo brings back that copy.
+            result += [line._replace(removed_by=example.added_by), Line(text, example.added_by, line.removed_by)]
         else:
             result.append(line)
     return result
@@ -72,11 +74,11 @@ def _reindented(lines: Sequence[Line], strip: OwnerFilter) -> dict[bytes, Line]:
     for before, after in pairs:
         if before.text.strip():
             outcomes.setdefault(indentation(before.text), {})[indentation(after.text)] = after
-    models = {}
+    example_lines = {}
     for old_indentation, by_indentation in outcomes.items():
         if old_indentation and old_indentation not in by_indentation and len(by_indentation) == 1:
-            (models[old_indentation],) = by_indentation.values()
-    return models
+            (example_lines[old_indentation],) = by_indentation.values()
+    return example_lines
 
 
 def sharers(lines: Sequence[Line], strip: OwnerFilter) -> Writers:

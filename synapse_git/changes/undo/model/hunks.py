@@ -3,6 +3,8 @@
 A file is a list of `Line`s, which includes removed lines. Each has "owners": the writers (agents or the user) who added
 or removed it. The function ``strip`` removes the writers being undone from a set of owners. To undo only some hunks,
 `only_at` renames the writer in all other hunks, so that ``strip`` leaves those alone. This module does no I/O.
+
+A `Place` is a hunk's start and end row, counted from 0, and the number of lines that replace those rows.
 """
 
 from __future__ import annotations
@@ -70,6 +72,7 @@ def only_at(
     def spare(writer: Writer) -> Writer:
         if strip(frozenset({writer})) == {writer}:
             return writer
+        # The user has no agent name, and so gets the bare prefix.
         agents = tuple(_SPARED + agent for agent in writer.agents or ("",))
         return replace(writer, agents=agents)
 

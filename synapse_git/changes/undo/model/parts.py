@@ -24,7 +24,11 @@ from synapse_git.history.storage.file_owners import Owned
 class EarlierVersion(NamedTuple):
     """The version of a file before the chosen changes.
 
-    ``span`` is when the file had this version. The other fields are as in `UndoStep`.
+    Attributes:
+        target: the content and mode. None stands for HEAD's version.
+        span: when the file had this version.
+        raw: ``target`` is in the form that the worktree has, not in the form that Git stores.
+        owned: who owns the changes in this version, if that is known.
     """
 
     target: Blob | None
@@ -88,6 +92,7 @@ class FilePart:
     mode: int = 0
     # True if the file is new, and earlier undos have taken out the lines with which it was created.
     is_creation_undone: bool = False
+    # True if Git converts the file with a filter, so that it cannot be undone line by line.
     is_filtered: bool = False
 
     # Problems that make these facts incomplete or unreliable, such as a missing copy. They stop the undo.

@@ -50,6 +50,7 @@ class UndoStep(NamedTuple):
     @property
     def deletes(self) -> bool:
         if self.target is None:
+            # The file goes back to HEAD's version. `state.base` is '' if HEAD has no such file.
             return not (self.state and self.state.base)
         return not self.target.mode
 
@@ -77,6 +78,7 @@ def load(work: Work, copy: Copy) -> Blob | None:
     """Return the content of an earlier version as the worktree had it, or None if the history has not kept it."""
     if not copy.mode:
         return Blob(0, b"")
+    # If the copy is `outdated`, its blob has an earlier content, and not this version.
     content = work.store.blobs.get(copy.blob) if copy.blob and not copy.outdated else None
     return None if content is None else Blob(git_mode(copy.mode), content)
 
@@ -97,6 +99,8 @@ def places_of(cut: Cut) -> tuple[Place, ...]:
     """
     current_lines, result_lines = cut.whole.content.split(b"\n"), cut.result.content.split(b"\n")
     common = []
+    # `cut.whole` is the current file. An "index" is a line's position among all lines, including removed ones. A "row"
+    # is its position in one version.
     for row, index in enumerate(cut.whole.indexes):
         result_row = cut.result.rows.get(index)
         if result_row is not None and current_lines[row : row + 1] == result_lines[result_row : result_row + 1]:
