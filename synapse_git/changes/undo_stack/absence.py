@@ -54,6 +54,7 @@ def _where_it_went(work: Work, turn: Turn, pathspecs: Sequence[str]) -> str:
     for written in last_writes.values():
         later_changes += _changes_after(work, written)
     stashes = refs.stash(work.tree.common_dir)
+    # `status` is truthy while what the entry took out of the file has not come back.
     if any(stored.status and stored.entry.stash in stashes for stored in later_changes):
         return "its changes are in the stash"
     if branches := {stored.entry.branch for stored in last_writes.values()} - {"", refs.branch(work.tree.git_dir)}:
@@ -78,12 +79,14 @@ def _changes_after(work: Work, written: Stored) -> list[Stored]:
 def _taken_by(work: Work, turn: Turn, change: Stored) -> str:
     """Return a clause that says how ``change``, the only later change, removed the turn's changes."""
     entry = change.entry
+    # The change was an undo, or Git only moved the lines, as in a stash or a pull.
     if entry.undone or entry.moved:
         return _GONE
     if is_called(entry.writer.name, turn.agent):
         for later in turns.of(work.store, turn.agent):
             if later.start <= entry.at < later.end:
                 return f"turn {later.number} has taken its changes out"
+    # The user has put the file back to HEAD's version.
     if entry.writer.name == YOU and entry.clean:
         return "its changes were discarded"
     return _GONE

@@ -54,26 +54,26 @@ def newest_undoable(
 
     ``candidates`` are sorted oldest first. ``actor`` is the agent that asks, or '' for the user.
     """
-    passed: list[Turn] = []
+    skipped: list[Turn] = []
     older = list(candidates)
     while older:
         turn = older.pop()
         state = states.of(turn)
         if state is TurnState.NO_CHANGES:
-            passed.append(turn)
+            skipped.append(turn)
         elif state is TurnState.UNDONE or states.is_left_behind(turn, state, older):
             # An earlier `undo` has already reported the skipped turns.
-            passed.clear()
+            skipped.clear()
         elif _is_from_earlier_session(store, turn, candidates, actor, env):
-            return NextTurn(turn, passed, StopReason.EARLIER_SESSION)
+            return NextTurn(turn, skipped, StopReason.EARLIER_SESSION)
         elif state is not TurnState.CHANGES:
-            return NextTurn(turn, passed, StopReason.NO_EDITS)
+            return NextTurn(turn, skipped, StopReason.NO_EDITS)
         elif _is_running(turn, env):
-            return NextTurn(turn, passed, StopReason.RUNNING)
+            return NextTurn(turn, skipped, StopReason.RUNNING)
         elif turn.is_undo:
-            return NextTurn(turn, passed, StopReason.MODELS_UNDO)
+            return NextTurn(turn, skipped, StopReason.MODELS_UNDO)
         else:
-            return NextTurn(turn, passed)
+            return NextTurn(turn, skipped)
     return None
 
 
@@ -89,6 +89,8 @@ def for_person(store: Store, states: TurnStates, env: Mapping[str, str]) -> list
         turns.by_agent(store).values(), key=lambda agent_turns: agent_turns[-1].start, reverse=True
     ):
         agent = agent_turns[-1].agent
+        # Skip an agent that had ended before the first choice's latest turn began. Also skip an agent whose turn counts
+        # as part of the turn of the agent that started it.
         if (choices and actors.ended_before(agent, latest_start)) or review.is_part_of_another(store, agent_turns[-1]):
             continue
         is_earlier = bool(newest_session_start) and actors.ended_before(agent, newest_session_start)
@@ -137,6 +139,7 @@ def _is_from_earlier_session(
 
 
 def _is_running(turn: Turn, env: Mapping[str, str]) -> bool:
+    # A turn ends only when the agent's next turn begins, so the newest recorded turn has no end.
     if turn.end != math.inf or agent_states.read(env).of(turn.agent).state != "working":
         return False
     # The agent is working, but perhaps on a later prompt that has not written anything in this repository.

@@ -102,7 +102,7 @@ def is_edited_by_person(work: Work, writers: Sequence[Turn], lines: LineRange) -
 
     A change of layout does not count.
     """
-    now, edits = _present_and_edits(work, writers, lines)
+    now, edits = _current_lines_and_edits(work, writers, lines)
     # Find the requested lines that a turn wrote, and that have been edited since.
     rows = set[int]()
     for edit in edits:
@@ -115,6 +115,8 @@ def is_edited_by_person(work: Work, writers: Sequence[Turn], lines: LineRange) -
     versions = FileVersions(work.store, work.tree)
     for stored in work.store.entries_of(work.worktree, lines.path):
         entry = stored.entry
+        # Skip older changes, agents' changes, undos and redos (`is_by_key`), and changes to a file that had only the
+        # result of a merge, cherry-pick or rebase.
         if entry.at < writers[0].start or entry.writer.agents or entry.is_by_key or entry.was_by_git:
             continue
         change = versions.change(stored)
@@ -126,7 +128,9 @@ def is_edited_by_person(work: Work, writers: Sequence[Turn], lines: LineRange) -
     return False
 
 
-def _present_and_edits(work: Work, candidates: Sequence[Turn], lines: LineRange) -> tuple[list[bytes], list[_Edit]]:
+def _current_lines_and_edits(
+    work: Work, candidates: Sequence[Turn], lines: LineRange
+) -> tuple[list[bytes], list[_Edit]]:
     """Return the file's current lines without their layout, and the edits that the turns made to the file."""
     try:
         now = _without_layout(files.read(work.tree.full(lines.path), HISTORY_MAX_FILE_BYTES))
@@ -134,6 +138,8 @@ def _present_and_edits(work: Work, candidates: Sequence[Turn], lines: LineRange)
         raise CheckoutError(f"{repo_paths.show(lines.path)} cannot be read: {error.strerror}") from error
     edits = []
     for summary in _summaries(work, candidates, with_earlier_names(work, [lines.path])):
+        # A part is what the turn changed in one checkout. Each item of `part.sides` is a patch: the old and new version
+        # of each file.
         for part in summary.parts:
             edits += [_edit(summary.turn, sides, lines.path) for sides in part.sides]
     return now, edits
@@ -145,7 +151,7 @@ def _writers_of_lines(work: Work, candidates: Sequence[Turn], lines: LineRange) 
     Each line is attributed to one turn: the last turn that wrote its current text, or else the last turn that wrote the
     text from which it was edited.
     """
-    now, edits = _present_and_edits(work, candidates, lines)
+    now, edits = _current_lines_and_edits(work, candidates, lines)
     rows = set(range(lines.first - 1, min(lines.last, max(len(now), 1))))
     # Blank lines and lone brackets often come from a formatter, so try the lines with words first.
     with_words = {row for row in rows if now and line_matching.is_significant(now[row])}
@@ -181,13 +187,13 @@ def _edit(turn: Turn, sides: Sides, path: str) -> _Edit:
 def _rows_changed(edit: _Edit, now: Sequence[bytes]) -> set[int]:
     """Return the rows of ``now`` that the edit added or changed, even if it only wrapped or joined lines."""
     kept = {row for _, row in line_matching.equal_pairs(edit.old, edit.new)}
-    return {present for row, present in line_matching.equal_pairs(edit.new, now) if row not in kept}
+    return {row_now for row, row_now in line_matching.equal_pairs(edit.new, now) if row not in kept}
 
 
 def _rows_written(edit: _Edit, now: Sequence[bytes]) -> set[int]:
     """Return the rows of ``now`` whose words the edit wrote. Wrapping or joining lines does not count."""
     kept = {row for _, row in _same_words(edit.old, edit.new)}
-    return {present for row, present in _same_words(edit.new, now) if row not in kept}
+    return {row_now for row, row_now in _same_words(edit.new, now) if row not in kept}
 
 
 def _rows_edited_since(original: set[int], edit: _Edit, now: Sequence[bytes]) -> set[int]:
@@ -198,17 +204,17 @@ def _rows_edited_since(original: set[int], edit: _Edit, now: Sequence[bytes]) ->
     """
     kept = {row for _, row in _same_words(edit.old, edit.new)}
     pairs = [*line_matching.edited_pairs(edit.new, now), *_pieces(edit.new, now)]
-    edited = {present for row, present in pairs if row not in kept}
-    return edited - original - {present for _, present in _same_words(edit.old, now)}
+    edited = {row_now for row, row_now in pairs if row not in kept}
+    return edited - original - {row_now for _, row_now in _same_words(edit.old, now)}
 
 
 def _rows_beside_deletions(edit: _Edit, now: Sequence[bytes]) -> set[int]:
     """Return the rows of ``now`` next to lines that the edit deleted. Deleted lines have no row of their own."""
-    present = dict(line_matching.equal_pairs(edit.old, now))
+    now_by_old_row = dict(line_matching.equal_pairs(edit.old, now))
     rows = set[int]()
     for hunk in line_matching.hunks(edit.old, edit.new):
-        if not hunk.new and present.keys().isdisjoint(range(hunk.start, hunk.end)):
-            rows.update(present[row] for row in (hunk.start - 1, hunk.end) if row in present)
+        if not hunk.new and now_by_old_row.keys().isdisjoint(range(hunk.start, hunk.end)):
+            rows.update(now_by_old_row[row] for row in (hunk.start - 1, hunk.end) if row in now_by_old_row)
     return rows
 
 
@@ -246,12 +252,12 @@ def _pieces(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[int, i
             continue
         for row in old_rows:
             first = None
-            for present in new_rows:
-                piece = new[present].strip()
+            for new_row in new_rows:
+                piece = new[new_row].strip()
                 if line_matching.is_significant(piece) and old[row].startswith(piece):
-                    first = present
-                elif first is not None and piece and old[row].endswith(new[present]):
-                    yield from ((row, between) for between in range(first, present + 1))
+                    first = new_row
+                elif first is not None and piece and old[row].endswith(new[new_row]):
+                    yield from ((row, between) for between in range(first, new_row + 1))
                     break
 
 

@@ -70,6 +70,7 @@ def explain(place: KeptChange, writer: str, reader: str = "") -> str:
     if place.why != "built_on":
         return _TEXT_BY_REASON.get(place.why, detail)
     sentence = f"{_describe_blocking_edit(place, writer, reader)} depends on what would be undone"
+    # `place.turns` are the agent's own later turns that have built on the change.
     if place.turns:
         sentence = f"{_name_other_writers(place, writer, reader)} built on it here"
     return f"{sentence} ({detail})" if detail else sentence
@@ -104,10 +105,11 @@ def _listed(paths: Sequence[str]) -> str:
     return texts.few([*map(repo_paths.show, paths)], _NAMED_FILES)
 
 
-def _describe_blocking_edit(place: KeptChange, writer: str, reader: str) -> str:
-    if any(name.endswith(f" or {YOU}") for name in place.writers) and not place.turns:
+def _describe_blocking_edit(kept: KeptChange, writer: str, reader: str) -> str:
+    # A name such as "claude-1 or you" means that the history could not tell which of the two wrote it.
+    if any(name.endswith(f" or {YOU}") for name in kept.writers) and not kept.turns:
         return "an edit here that may be the user's" if reader else "an edit here that may be yours"
-    others = _name_other_writers(place, writer, reader)
+    others = _name_other_writers(kept, writer, reader)
     if others == YOU:
         return "your edit here"
     if others:
@@ -115,14 +117,14 @@ def _describe_blocking_edit(place: KeptChange, writer: str, reader: str) -> str:
     return "another change here"
 
 
-def _name_other_writers(place: KeptChange, writer: str, reader: str) -> str:
-    names = [f"turn {number}" for number in place.turns]
-    for name in place.writers:
-        if name == writer and place.turns:
+def _name_other_writers(kept: KeptChange, writer: str, reader: str) -> str:
+    names = [f"turn {number}" for number in kept.turns]
+    for name in kept.writers:
+        if name == writer and kept.turns:
             continue
         # A name such as "claude-1 or you" means that the history could not tell which of the two wrote it.
         if name.endswith(f" or {YOU}"):
-            if YOU not in place.writers:
+            if YOU not in kept.writers:
                 names.append("perhaps the user" if reader else "perhaps you")
         elif name == YOU and reader:
             names.append("the user")

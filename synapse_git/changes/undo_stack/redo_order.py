@@ -64,6 +64,7 @@ def blocking_turns(work: Work, undo: StandingUndo, paths: Collection[str]) -> li
 def _turns_behind(work: Work, change: Stored) -> list[Turn]:
     """Return the turn that made this change. If a redo made it, include the turns that the redo brought back."""
     entry, redone = change.entry, set[tuple[str, int]]()
+    # A redo's call id is that of its undo, with another prefix.
     if entry.call.startswith(REDO_CALL):
         for stored in work.store.entries_of(work.worktree, change.path):
             if stored.entry.call == UNDO_CALL + entry.call.removeprefix(REDO_CALL):

@@ -44,6 +44,7 @@ def give_back(work: Work, undo: Stored, agent: str, replaced: Blob) -> None:
     wrote it, so the user's corrections stay the user's.
     """
     file, state = work.file(undo.path), undo.entry.undone
+    # If HEAD has the same version of the file as at the time of the undo, the undo has not been committed.
     if file is None or state is None or file.state.base == undo.entry.at_head:
         return
     redone = _difference(replaced, Blob(file.mode, file.content))
@@ -65,6 +66,7 @@ def give_back(work: Work, undo: Stored, agent: str, replaced: Blob) -> None:
                 line = line._replace(added_by=only_agent)
             row += 1
         lines.append(line)
+    # `whole` has the owners of changes that the lines do not describe, such as a deletion or a new mode.
     whole = file.owned.whole
     if whole == _ONLY_USER and redone.of_mode and written.of_mode and (file.owned.lines is not None or not file.mode):
         whole = only_agent
@@ -80,6 +82,7 @@ def _written_by(work: Work, undo: Stored, agent: str) -> _Difference:
     versions = FileVersions(work.store, work.tree)
     added, removed, of_mode = set[bytes](), set[bytes](), False
     for stored in reversed(list(work.store.entries_of(work.worktree, undo.path))):
+        # Skip the undo and all later entries, as well as earlier undos and redos (`is_by_key`).
         if stored.id >= undo.id or stored.entry.is_by_key:
             continue
         change = versions.change(stored)

@@ -46,6 +46,8 @@ def with_later_edits(work: Work, undo: StandingUndo, later: Sequence[StandingUnd
     versions = FileVersions(work.store, work.tree)
     results: dict[str, Version] = {}
     for creation in undo.entries:
+        # `before` gives the version that the undo replaced. Skip the entry unless the undo created this file, and the
+        # file has changed since. Also skip it if a later undo has touched the file.
         old = before(work.store, work.tree.root, creation)
         if old.copy.mode or old.is_as_left() or any(old.path in other.paths for other in later):
             continue
@@ -82,8 +84,10 @@ def _moved(old: Version, new: Version, as_undone: bytes) -> dict[str, Version]:
     if content is None:
         return {}
     copy = replace(new.copy, size=len(content), blob=blob_id(content))
+    # `old.left` is the file as the undo left it. Carry over a later change of its mode.
     if old.left and old.left.mode != old_stat.st_mode:
         copy = replace(copy, mode=old_stat.st_mode)
+    # `replaces` is the id of the only content that the write may overwrite. '' means that there must be no file.
     return {
         old.path: old._replace(replaces=blob_id(now)),
         new.path: new._replace(copy=copy, load=lambda: content, replaces=""),

@@ -67,10 +67,12 @@ def redo(
         cause_of: gives the cause of any other writer's changes that are recorded along the way.
         require_yes: given if an agent asks for the redo. It is called with the paths for which the user's approval is
             needed.
+        check_targets: gets the planned writes, also in a dry run. It can stop the redo by raising an exception.
     """
     work = Work.of(recorder)
     undos = standing_undos.find(work.store, work.worktree)
     undo = standing_undos.named(undos, request.id)
+    # A "standing" undo is one that has not been reversed yet. They are listed newest first.
     later = undos[: undos.index(undo)]
     undo = undo._replace(entries=_chosen_entries(work, undo, request.pathspecs))
     writes, blocked = _plan(work, undo, later)
@@ -82,7 +84,7 @@ def redo(
         return Redone(paths, patch=_patch(work, writes)), []
     # If the user ran the undo, it may have been to get their own lines back. An agent then needs approval to remove
     # those lines again. If an agent ran the undo, the redo merely cancels it out.
-    if require_yes and not undo.actor and (at_stake := _persons_at_stake(work, undo, writes)):
+    if require_yes and not undo.actor and (at_stake := _users_paths_at_stake(work, undo, writes)):
         require_yes(at_stake)
     before_writing()
     # Announce the writes first. The lines then get their writers back even if the hub (our background process) is
@@ -98,6 +100,8 @@ def redo(
         pending_recoveries.withdraw(work.store)
     if undo.writer != YOU:
         for write in writes:
+            # If the undo has been committed since, the redone lines would count as the user's. `steps[0]` is the undo's
+            # entry.
             redo_owners.give_back(work, write.version.steps[0], undo.writer, _content(work, write.standing))
     work.store.set_status([stored.id for stored in undo.entries], Status.CLOSED)
     return Redone(paths, unstaged=_unstaged(work, undo, writes)), changes
@@ -160,6 +164,7 @@ def _plan(work: Work, undo: StandingUndo, later: Sequence[StandingUndo]) -> tupl
     for stored in undo.entries:
         before_undo = versions.before(work.store, work.tree.root, stored)
         try:
+            # `is_back` is true if the file already has all the undone changes again.
             if not reversals.is_back(before_undo):
                 writes.append(_plan_file(work, reversals, before_undo, undo, renamed.get(before_undo.path)))
             elif _newest_in(later, [before_undo.path]):
@@ -185,16 +190,20 @@ def _plan_file(
     """
     if not before_undo.is_kept or before_undo.copy.outdated:
         raise CheckoutError("no copy of it was kept")
+    # `reversals.of` merges the undone changes into the current file, and returns None if it cannot.
     result = renamed or reversals.of(before_undo)
     if result is None:
         if not before_undo.copy.mode:
             raise CheckoutError("it has changed since the undo, and the redo would remove it")
         raise CheckoutError("it has changed at the same place since the undo")
+    # If the path reaches another file, through a symlink or by letter case, treat it as having no file.
     standing = PathSnapshot() if work.tree.is_alias(result.path) else replacing.snapshot(result.full)
+    # `left` is the file as the undo left it.
     if before_undo.left and before_undo.left.mode and not standing.mode:
         raise CheckoutError("it was deleted or renamed after the undo")
     if standing.mode and standing.blob != result.replaces:
         raise ConcurrentWrite
+    # Look for a non-empty SQLite log beside the file that this redo does not restore too.
     has_log = any(result.path + suffix not in undo.paths for suffix in databases.standing_logs(result.full))
     if has_log and sqlite_files.is_database(result.full):
         raise CheckoutError("this database has changes in its log. Stop the program that uses it")
@@ -206,7 +215,7 @@ def _plan_file(
     return _Write(result, standing, Blob(git_mode(result.copy.mode), content))
 
 
-def _persons_at_stake(work: Work, undo: StandingUndo, writes: Sequence[_Write]) -> list[str]:
+def _users_paths_at_stake(work: Work, undo: StandingUndo, writes: Sequence[_Write]) -> list[str]:
     """Return the paths from which ``writes`` would remove the user's uncommitted changes."""
     steps = []
     for version, _, target in writes:

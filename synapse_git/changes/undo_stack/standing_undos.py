@@ -51,6 +51,7 @@ class StandingUndo(NamedTuple):
 def find(store: Store, worktree: int | None = None) -> list[StandingUndo]:
     """Return the standing undos of one worktree, or by default of all worktrees, newest first."""
     by_call: dict[str, list[Stored]] = {}
+    # An undo's entries are among the history's "removals", and share one call id.
     for stored in store.removals():
         entry = stored.entry
         is_undo = entry.undone_writer and entry.call.startswith(UNDO_CALL)

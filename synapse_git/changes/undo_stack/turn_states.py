@@ -69,6 +69,7 @@ class TurnStates:
 
     def _as_recorded(self, turn: Turn) -> TurnState:
         summary = self._summary(turn)
+        # The summary has one part for each checkout in which the turn changed files.
         if summary.parts and not self._is_only_hooks_work(turn):
             return self._with_files(summary)
         if self._pathspecs:
@@ -83,14 +84,14 @@ class TurnStates:
 
     def rest_elsewhere(self, turn: Turn) -> dict[str, int]:
         """Return the other checkouts in which the turn is not fully undone, as ``{root: the turn's number there}``."""
-        places = {}
+        number_by_root = {}
         for root in self._undone.roots_with_rest(self._summary(turn)):
             if root != self._work.tree.root and os.path.lexists(f"{root}/.git"):
-                places[root] = turn.number
+                number_by_root[root] = turn.number
         for place, extent in self._undone.in_other_repositories(turn).items():
             if extent is not Extent.WHOLE:
-                places[place.root] = place.number
-        return places
+                number_by_root[place.root] = place.number
+        return number_by_root
 
     def is_left_behind(self, turn: Turn, state: TurnState, older: Sequence[Turn]) -> bool:
         """Return true if a bare `undo` should skip this turn, because the user has already moved past it.
@@ -101,9 +102,11 @@ class TurnStates:
         if older_undone_at <= max(turn.start, self._undone.last_undone_at(turn)):
             return False
         for stored in self._work.store.entries_naming(turn.agent, older_undone_at, turn.end):
+            # `is_by_key` marks the changes made by `undo` and `redo`, which belong to no turn.
             if not stored.entry.is_by_key and not stored.entry.ignored:
                 # The turn has made further changes since the older turn was undone.
                 return False
+        # `turn.is_undo` means that the prompt was the word "undo", and was passed to the model.
         if state is not TurnState.CHANGES or turn.is_undo:
             return True
         if self._plan is None or self.rest_elsewhere(turn):
@@ -149,13 +152,17 @@ class TurnStates:
 
     def _with_files(self, summary: TurnSummary) -> TurnState:
         """Return the state of a turn during which files have changed."""
+        # The extent says how much of the turn is already undone.
         extent = self._undone.extent(summary, in_all_repositories=not self._pathspecs)
+        # The turn has changes that are surely the agent's: patches (`sides`), or files whose versions were not kept.
         if any(part.sides or part.not_kept for part in summary.parts):
             if extent is Extent.WHOLE:
                 return TurnState.UNDONE
             return TurnState.CHANGES if self._is_within_reach(summary) else TurnState.ELSEWHERE
         if extent is not Extent.NONE:
             return TurnState.ELSEWHERE if self.rest_elsewhere(summary.turn) else TurnState.UNDONE
+        # `uncertain` has the files that somebody else may have changed, and `doubts` those of them where that may be
+        # the user.
         if any(part.doubts for part in summary.parts):
             return TurnState.ONLY_DOUBTFUL
         if any(part.uncertain for part in summary.parts):

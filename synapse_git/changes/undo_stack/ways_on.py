@@ -6,6 +6,8 @@ succeeds. So every alternative (a "way") has been tried before it is offered. Th
 use this module.
 
 A "doubtful" change may be either the agent's or the user's. A "correction" is the user's edit of an agent's line.
+A result's ``left`` reports the changes that stay, each with its reason. A request's ``actor`` is the agent that asks,
+or '' for the user.
 """
 
 from __future__ import annotations
@@ -131,13 +133,16 @@ def find(work: Work, request: UndoRequest, outcome: UndoResult, attempt: Attempt
             ways.append(way)
     if not outcome.refused and (rest := _take_what_was_spared(request, outcome, attempt)):
         ways.append(rest)
-    at_stake = _lines_at_stake(work, obstacles, ways, _as_left(work, request, outcome))
+    at_stake = _lines_at_stake(work, obstacles, ways, _last_versions_of_turns(work, request, outcome))
     return UndoOptions(
-        ways, at_stake, _comment(work, request, outcome, obstacles), _past_neighbours(request, outcome, attempt)
+        ways,
+        at_stake,
+        _comment(work, request, outcome, obstacles),
+        _forced_past_adjacent_changes(request, outcome, attempt),
     )
 
 
-def _past_neighbours(request: UndoRequest, outcome: UndoResult, attempt: Attempt) -> UndoOption | None:
+def _forced_past_adjacent_changes(request: UndoRequest, outcome: UndoResult, attempt: Attempt) -> UndoOption | None:
     """Offer to force the undo, if its only obstacles are changes on adjacent lines.
 
     In a file for which we have no parser, we cannot tell whether adjacent changes are independent. The user can tell
@@ -149,11 +154,11 @@ def _past_neighbours(request: UndoRequest, outcome: UndoResult, attempt: Attempt
     if _left_as(outcome, "committed") and not request.committed:
         request = request._replace(committed=True)
         outcome = attempt(request._replace(dry_run=True))
-    if not outcome.refused or not all(place.neighbour for place in outcome.left):
+    if not outcome.refused or not all(kept.neighbour for kept in outcome.left):
         return None
     forced = request._replace(force=True)
     plan = attempt(forced._replace(dry_run=True))
-    if not changed_paths(plan) or not all(place.neighbour for place in plan.forced):
+    if not changed_paths(plan) or not all(kept.neighbour for kept in plan.forced):
         return None
     what = "this turn" if len(plan.turns) == 1 else "these turns"
     return UndoOption(
@@ -208,14 +213,16 @@ def _with_obstacles(request: UndoRequest, outcome: UndoResult, *, all_later: boo
     if not outcome.refused:
         return request
     numbers, builders = set(outcome.turns), set[str]()
-    for place in outcome.left:
-        numbers.update(place.turns)
-        if place.why in ("built_on", "shared"):
-            builders.update(place.writers)
+    for kept in outcome.left:
+        numbers.update(kept.turns)
+        if kept.why in ("built_on", "shared"):
+            builders.update(kept.writers)
     if outcome.turns and numbers != set(outcome.turns):
         if all_later:
             return request._replace(turn=0, turns=(), since=min(numbers))
         return request._replace(turn=0, since=0, turns=tuple(sorted(numbers)))
+    # A doubtful change has a writer's name such as "claude-1 or you". Only the user may undo it, so the actor is
+    # cleared.
     if f"{request.writer} or {YOU}" in builders and not request.with_doubtful:
         return request._replace(with_doubtful=True, actor="")
     if YOU in builders and outcome.turns:
@@ -233,7 +240,7 @@ def _with_wider_scope(work: Work, request: UndoRequest, outcome: UndoResult) -> 
         return request
     if request.lines:
         return request._replace(lines=())
-    if outside := [place for place in outcome.left if not matches(place.path, request.pathspecs)]:
+    if outside := [kept for kept in outcome.left if not matches(kept.path, request.pathspecs)]:
         return request._replace(pathspecs=[*request.pathspecs, *_pathspecs(outside)])
     newest = turns.newest(work.store, request.writer)
     if outcome.turns and newest and newest.number > outcome.turns[0]:
@@ -245,8 +252,8 @@ def _sparing_unrelated_files(
     work: Work, request: UndoRequest, plan: UndoResult, obstacles: Sequence[KeptChange], attempt: Attempt
 ) -> tuple[UndoRequest, UndoResult]:
     """Narrow the request to leave out files whose changes may all be the user's, and that block nothing."""
-    unrelated = {place.path for place in obstacles if place.why == "doubtful"}
-    unrelated -= {place.path for place in obstacles if place.why != "doubtful"}
+    unrelated = {kept.path for kept in obstacles if kept.why == "doubtful"}
+    unrelated -= {kept.path for kept in obstacles if kept.why != "doubtful"}
     since = review.find(work.store, request.writer, plan.turns[0]).start if plan.turns else 0.0
     unrelated -= {stored.path for stored in review.entries_of(work.store, request.writer, since, math.inf)}
     needed = [glob.escape(path) for path in changed_paths(plan) if path not in unrelated]
@@ -299,7 +306,7 @@ def _writer_with_corrections(
 
     Committed changes stay, as in any undo that names a writer and no turns.
     """
-    is_corrected = any(YOU in place.writers for place in refusal.left)
+    is_corrected = any(YOU in kept.writers for kept in refusal.left)
     if refusal.turns or not is_corrected or not turns.newest(work.store, request.writer):
         return None
     wider = all_turns(work, request)._replace(with_corrections=True, actor="")
@@ -314,11 +321,12 @@ def _builder_first(work: Work, request: UndoRequest, refusal: UndoResult, attemp
     if request.actor:
         return None
     conflicts = _left_as(refusal, "built_on")
-    builders = {name for place in conflicts for name in place.writers}
+    builders = {name for kept in conflicts for name in kept.writers}
     for name in sorted(builders - {request.writer}):
+        # Skip the user, and names such as "claude-1 or you".
         if name.rpartition(" or ")[2] == YOU:
             continue
-        everything = UndoRequest(name, pathspecs=_pathspecs([place for place in conflicts if name in place.writers]))
+        everything = UndoRequest(name, pathspecs=_pathspecs([kept for kept in conflicts if name in kept.writers]))
         candidates = {f"all of {texts.safe(name)}'s changes": everything}
         # The two agents may have built on each other, so that the other agent's changes cannot all be undone either.
         # Then try only its last turn.
@@ -350,19 +358,19 @@ def _take_what_was_spared(request: UndoRequest, outcome: UndoResult, attempt: At
 
 
 def _lines_at_stake(
-    work: Work, obstacles: Sequence[KeptChange], ways: Sequence[UndoOption], as_left: Mapping[str, VersionRef]
+    work: Work, obstacles: Sequence[KeptChange], ways: Sequence[UndoOption], last_versions: Mapping[str, VersionRef]
 ) -> list[DependentLine]:
     """Return the lines that conflict with the undo, and the user's corrections that one of ``ways`` would remove."""
     numbers = defaultdict[str, set[int]](set)
-    for place in obstacles:
-        if place.why not in ("built_on", "shared"):
+    for kept in obstacles:
+        if kept.why not in ("built_on", "shared"):
             continue
-        named = set(range(place.line, place.line + max(len(place.lines), 1)))
+        named = set(range(kept.line, kept.line + max(len(kept.lines), 1)))
         # The turn's own lines are not at stake, so keep only the lines that have changed since the turn.
-        if place.path in as_left:
-            changed = _changed_since(work, as_left[place.path])
-            named = (named & changed) if place.line else changed
-        numbers[place.path] |= named or {place.line}
+        if kept.path in last_versions:
+            changed = _changed_since(work, last_versions[kept.path])
+            named = (named & changed) if kept.line else changed
+        numbers[kept.path] |= named or {kept.line}
     for way in ways:
         for path, first, last in way.plan.corrections:
             numbers[path].update(range(first, last + 1))
@@ -376,7 +384,7 @@ def _lines_at_stake(
     return at_stake
 
 
-def _as_left(work: Work, request: UndoRequest, outcome: UndoResult) -> dict[str, VersionRef]:
+def _last_versions_of_turns(work: Work, request: UndoRequest, outcome: UndoResult) -> dict[str, VersionRef]:
     """Return the last version that the chosen turns wrote of each file, by path."""
     versions = FileVersions(work.store, work.tree)
     found = {}
@@ -401,7 +409,7 @@ def _changed_since(work: Work, version: VersionRef) -> set[int]:
 
 def _comment(work: Work, request: UndoRequest, outcome: UndoResult, obstacles: Sequence[KeptChange]) -> str:
     """Return a message that asks the agent to take one turn out by hand, or '' unless later turns block the undo."""
-    if len(outcome.turns) != 1 or not any(place.turns for place in obstacles):
+    if len(outcome.turns) != 1 or not any(kept.turns for kept in obstacles):
         return ""
     turn = review.find(work.store, request.writer, outcome.turns[0])
     what = reasons.quoted(turn)
@@ -415,11 +423,11 @@ def _comment(work: Work, request: UndoRequest, outcome: UndoResult, obstacles: S
 
 
 def _left_as(outcome: UndoResult, why: str) -> list[KeptChange]:
-    return [place for place in outcome.left if place.why == why]
+    return [kept for kept in outcome.left if kept.why == why]
 
 
-def _pathspecs(places: Sequence[KeptChange]) -> list[str]:
-    return sorted({glob.escape(place.path) for place in places})
+def _pathspecs(kept_changes: Sequence[KeptChange]) -> list[str]:
+    return sorted({glob.escape(kept.path) for kept in kept_changes})
 
 
 def _joined(phrases: Sequence[str]) -> str:

@@ -35,6 +35,7 @@ class MovedEntries:
     """Compares the index with the result of one undo. Methods may raise `CheckoutError`.
 
     Args:
+        real: a copy of the checkout's index.
         targets: by path, the content that the undo writes to the worktree.
         trails: by path, the recorded changes that are undone, and the other changes since.
     """
@@ -67,6 +68,7 @@ class MovedEntries:
         to_reset = set()
         origins = set()
         for path, entry in self._staged.items():
+            # Skip unresolved conflicts, whose mode is 0, and submodules.
             if entry.mode in (0, GITLINK) or self.is_in_place(path):
                 continue
             if entry_origins := self._origins(entry):
@@ -88,12 +90,12 @@ class MovedEntries:
         if path not in self._trails:
             return False
         earlier = line_matching.split(self._result(path).content or b"")
-        for entry in self._trails[path].own:
-            if not entry.after.mode:
+        for change in self._trails[path].own:
+            if not change.after.mode:
                 return True
             # If one tool call deleted the file and created another in its place, no deletion is recorded. That case
             # shows only in the content, which then lacks the earlier lines.
-            content = self._work.store.blobs.get(entry.after.blob) if entry.after.blob else None
+            content = self._work.store.blobs.get(change.after.blob) if change.after.blob else None
             if content is not None and not same_file.has_part(earlier, line_matching.split(content)):
                 return True
         return False
@@ -150,6 +152,8 @@ class MovedEntries:
         content = self._content(entry)
         if not content or b"\0" in content:
             return False
+        # The entry does not fit if it has a line that is in neither HEAD nor the result, or lacks a line that is in
+        # both.
         for span in separation.align(self._lines(path), line_matching.split(content)):
             if span.unknown or not all(map(line_owners.is_changed, span.missing)):
                 return False
@@ -170,6 +174,7 @@ class MovedEntries:
         if content is None or len(content) > HISTORY_MAX_FILE_BYTES:
             return Blob(mode, None)
         file = work.file(path)
+        # `state.stored` is set if Git stores this file in another form than the worktree has.
         if file and file.state.stored:
             content = work.tree.as_stored({path: content}).get(path, content)
         return Blob(mode, content)

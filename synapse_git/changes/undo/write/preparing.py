@@ -80,6 +80,7 @@ def prepare(recorder: Recorder, work: Work, plan: Plan, cause_of: CauseOf) -> Pr
     files = {step.path: file for step in plan.steps if (file := work.file(step.path))}
     changing, relabels, obstacles = [], [], []
     for step in plan.steps:
+        # An index entry with mode 0 stands for an unresolved conflict.
         if step.path in staged and not staged[step.path].mode:
             obstacles.append(KeptChange(step.path, "conflict"))
         elif step.state and not is_kept(step.state.copy) and not request.force:
@@ -101,6 +102,7 @@ def failed(step: UndoStep, error: OSError) -> KeptChange:
 def _copy_large_files(recorder: Recorder, work: Work, request: UndoRequest, cause_of: CauseOf) -> None:
     """Copy the writer's large files now. The history otherwise copies such a file only if a tool call names it."""
     files = (file for file in work.files(request.pathspecs) if any(map(request.selects, file.owners)))
+    # `pending` is set if the history has recorded the change, but has no copy of the content.
     for paths in index.batches([file.path for file in files if file.state.pending]):
         recorder.record(paths, cause_of, paths)
 
@@ -173,6 +175,7 @@ def _with_copies(
 def _copy(work: Work, step: UndoStep) -> tuple[PathSnapshot, Copy]:
     """Back up the file that is at the step's path now. Return its snapshot and its copy. Raises: OSError."""
     full, state = work.tree.full(step.path), step.state
+    # If the path reaches another file, through a symlink or by letter case, treat it as having no file.
     standing = PathSnapshot() if work.tree.is_alias(step.path) else replacing.snapshot(full)
     # A turn (an agent's work on one prompt) may have left the file equal to HEAD's version. The history keeps no copy
     # of such a file, so describe the copy from the snapshot.
@@ -222,6 +225,7 @@ def _in_worktree_form(
             if file and file.base:
                 to_convert[step.path] = file.base
         elif step.raw or file is None or (file.mode and not file.state.stored and b"\r\n" not in (model or b"")):
+            # No conversion is needed. `state.stored` is set only if Git stores the file in another form.
             ready[step.path] = target
         else:
             to_convert[step.path] = target

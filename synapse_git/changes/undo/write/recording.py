@@ -41,6 +41,7 @@ def cause_for(step: UndoStep, request: UndoRequest, undo_id: str, since: float) 
     # committed lines creates a new uncommitted change, which belongs to whoever runs the undo.
     writer = request.acting if step.is_committed else request.undone_writer
     call, reason = UNDO_CALL + undo_id, UNDO_REASON + request.writer
+    # `split` uses an undo to take out the changes that continue in another worktree.
     if request.is_move:
         reason = f"split of {request.writer}"
     return Cause(writer, call, reason, restores=True, undoes_since=since, reverts_commit=step.is_committed)
@@ -82,6 +83,7 @@ def record(
             entry = replace(
                 entry, writer=request.acting, before=copies[step.path], removal=True, undone=undone, places=step.places
             )
+            # `is_part` means that only some of the file's hunks were chosen.
             if step.is_part:
                 entry = replace(entry, partly_undone_turns=tuple(turns))
             else:
@@ -96,10 +98,13 @@ def with_exact_owners(
 
     A step that undoes turns knows where it changes the file, but not who owns the other lines.
     """
+    # The owners can be computed if the positions of the undone hunks (`places`) are known, or if committed text is
+    # undone.
     is_exact = step.places or (step.is_committed and step.target and undo_steps.is_text(step.target))
     if step.owned or not (is_exact and step.target and file):
         return step
     lines = file.owned.lines
+    # `file.origin` is set if the file was renamed.
     if file.origin or not lines:
         return step
     content = step.target.content or b""
@@ -115,6 +120,7 @@ def with_exact_owners(
     at_places = file_versions.hunks_at(step.places, line_owners.current(lines), texts)
     written = line_owners.write(lines, cause.writer, texts, exact=True, hunks=at_places)
     lines_before, result = set(lines), []
+    # Give each line that this write has just changed an owner: its earlier writer, if the history knows one.
     attributed = EarlierWriters(work.store, work.worktree, work.tree, step.path, cause).assign_fresh(written.lines)
     if request.with_corrections:
         attributed = _without_corrected_lines(attributed, lines_before, request)

@@ -33,7 +33,7 @@ def done(work: Work, writes: Sequence[FileWrite], plan: Plan) -> list[Done]:
 
 def preview(work: Work, writes: Sequence[FileWrite], plan: Plan) -> Preview:
     """Describe what the writes would do, with a patch. Ignored files may hold secrets, so the patch omits them."""
-    done, sides, head = [], {}, refs.head(work.tree.git_dir)
+    done, old_and_new, head = [], {}, refs.head(work.tree.git_dir)
     ignored = work.tree.ignored([write.step.path for write in writes if write.step.state is None])
     for step, _, copy, target, _ in sorted(writes, key=lambda write: write.step.path):
         base = index.file_at(work.tree, head, step.path)
@@ -43,9 +43,10 @@ def preview(work: Work, writes: Sequence[FileWrite], plan: Plan) -> Preview:
         if is_ignored:
             result = "restored"
         done.append(_done(plan, step, result if target.mode else "deleted", copy))
-        if not is_ignored and not work.is_hidden(step.path) and (standing := undo_steps.load(work, copy)):
-            sides[step.path] = standing, target
-    return Preview(done, patches.between(work.tree, sides, patches.TO_READ))
+        # Also omit the files marked assume-unchanged or skip-worktree, and those whose current content was not kept.
+        if not is_ignored and not work.is_hidden(step.path) and (current := undo_steps.load(work, copy)):
+            old_and_new[step.path] = current, target
+    return Preview(done, patches.between(work.tree, old_and_new, patches.TO_READ))
 
 
 def _done(plan: Plan, step: UndoStep, result: Result, copy: Copy, writers: Sequence[str] | None = None) -> Done:
@@ -68,9 +69,11 @@ def _result(work: Work, path: str) -> Result:
     full = work.tree.full(path)
     # The undo may have restored a directory in place of the file.
     is_file = os.path.islink(full) or os.path.isfile(full)
+    # An alias is a path that reaches another file, through a symlink or by letter case.
     if not is_file or work.tree.is_alias(path):
         return "deleted"
     state = work.store.file(work.worktree, path)
+    # The edit history has a state only for a file that differs from HEAD.
     if state is None:
         return "clean"
     return "restored" if state.ignored else "modified"

@@ -2,6 +2,9 @@
 
 The index may have content that is not in the worktree, as when a file was edited after `git add`. Such content is never
 lost: it either stays staged, or is backed up in the edit history.
+
+A file's ``base`` is its entry in HEAD, or None. Its ``mode`` is 0 if it is deleted. A step's ``target`` is what the
+undo writes, where None stands for HEAD's version.
 """
 
 from __future__ import annotations
@@ -60,6 +63,7 @@ class Unstaging:
         self._staged = staged
         self._strip = strip
         self._actor = request.acting
+        # This also removes the writer from the changes that it has taken over from others, which `strip` may spare.
         self._strip_agent = owner_filter(request, inherited=True)
         self._unstaged: set[str] = set()
         self._fully_staged: set[str] = set()
@@ -77,11 +81,14 @@ class Unstaging:
         contents: dict[str, tuple[int, bytes]] = {}
         with index.private_copy(self._work.tree) as real:
             moved = MovedEntries(self._work, real, targets, trails)
+            # First reset the entries that the undone changes moved or removed, as `git mv` does.
             entries = moved.corrections()
             listed = real.git("ls-files", "--modified", "-z", "--", *uncommitted.specs(targets))
             modified = set(map(repo_paths.from_bytes, listed.split(b"\0")))
             for step in steps:
                 file, entry = self._files.get(step.path), self._staged.get(step.path)
+                # Skip a file that has nothing staged, that was just reset, or whose entry has none of the undone
+                # changes.
                 if file is None or entry == file.base or step.path in entries or moved.is_in_place(step.path):
                     continue
                 if step.is_committed:
@@ -171,6 +178,7 @@ class Unstaging:
         vanishes = not file.base and not (target and target.mode)
         lines = _stored_lines(step, file)
         if lines is not None and content and b"\0" not in content and stat.S_ISREG(entry.mode):
+            # Match the staged text against the file's lines, and revert in it the changes that are being undone.
             spans = separation.align(lines, line_matching.split(content))
             text = separation.join(separation.switched(spans, self._is_undone, on=False))
             mode = 0
@@ -184,10 +192,12 @@ class Unstaging:
         # Back up the staged version if it has a line that is neither in the remainder nor in the file.
         elsewhere = {*line_matching.split(rest.content or b""), *line_matching.split(file.content or b"")}
         if not elsewhere.issuperset(line_matching.split(content)):
-            form = worktree_files.checked_out(self._work.tree, {step.path: Blob(entry.mode, content)})[step.path]
+            in_worktree_form = worktree_files.checked_out(self._work.tree, {step.path: Blob(entry.mode, content)})[
+                step.path
+            ]
             mode = file.state.copy.mode if file.mode == entry.mode else entry.mode
             store, worktree = self._work.store, self._work.worktree
-            at = backups.keep_staged(store, worktree, step.path, mode, form.content or b"", self._actor)
+            at = backups.keep_staged(store, worktree, step.path, mode, in_worktree_form.content or b"", self._actor)
             self.kept_at[step.path] = at
         return rest
 

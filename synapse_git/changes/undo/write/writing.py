@@ -55,25 +55,27 @@ def carry_out(recorder: Recorder, work: Work, plan: Plan, prepared: Prepared, ca
         steps_with_owners[path] = recording.with_exact_owners(
             work, step, prepared.files.get(path), request, causes[path]
         )
+    # Undoing a change to .gitignore may expose ignored files, so list them before anything is written.
     were_ignored = uncovering.at_risk(work, targets)
     unstaging = Unstaging(work, prepared.files, prepared.staged, choice.strip, request)
     # Undoing the resolution of a merge conflict puts the conflict markers back into the file. Leave the resolution
     # staged. Otherwise the next commit would have the markers, or lack one side of the merge.
-    unstaged_steps = [write.step for write in prepared.writes if write.step.path not in plan.with_markers]
-    unstaging.begin(unstaged_steps, targets, plan.trails)
+    steps_to_unstage = [write.step for write in prepared.writes if write.step.path not in plan.with_markers]
+    unstaging.begin(steps_to_unstage, targets, plan.trails)
     failures: list[KeptChange] = []
     written = _write(work, prepared.writes, request.kept_directories, failures)
     recording.record(recorder, request, written, copies, causes, cause_of, choice.turn_numbers)
     rename_targets = {step.moves_to for step in written if step.state}
     for step in (*written, *prepared.relabels):
+        # A step has no `state` if its file equalled HEAD's version. A rename brings the other path's changes with it.
         was_clean = not step.state and step.path not in rename_targets
         recording.set_owners(work, steps_with_owners.get(step.path, step), request.acting, was_clean=was_clean)
     paths = {step.path for step in written}
     unstaging.end(paths)
     unstaging.mark_entries(paths)
     uncovered = uncovering.give_to_person(recorder, work, were_ignored, cause_of)
-    unstaged = [Unstaged(path, at) for path, at in sorted(unstaging.kept_at.items()) if path in paths]
-    return Written(undo_id, paths, failures, unstaged, uncovered)
+    backed_up = [Unstaged(path, at) for path, at in sorted(unstaging.kept_at.items()) if path in paths]
+    return Written(undo_id, paths, failures, backed_up, uncovered)
 
 
 def _write(
