@@ -94,7 +94,8 @@ class Unwrapped(NamedTuple):
 
     Attributes:
         words: the real program and its arguments.
-        moves: the directories that the wrappers change to, in order.
+        moves: the directories that the wrappers change to, in order. `IntoWorktree` stands for the worktree that
+            ``synapse-git new`` runs its command in.
         env: the variables that the wrappers set. None is an unknown value, and '' an unset variable.
     """
 
@@ -128,6 +129,7 @@ def unwrapped(words: list[Word]) -> Unwrapped:
     depth = 0
     while (our_command := _unwrap_synapse_git(words)) or (name := _wrapper_name(words)):
         depth += 1
+        # This raises TooComplex if too many wrappers are nested.
         Limit.WRAPPERS.check(depth)
         if our_command:
             words = our_command.words
@@ -139,6 +141,7 @@ def unwrapped(words: list[Word]) -> Unwrapped:
             words = rest[rest.index("--") + 1 :]
             continue
         wrapper = _WRAPPERS[name]
+        # With `leading`, the wrapper's options end at its first operand.
         parsed = arguments(rest, wrapper.valued, leading=True)
         if name == "command" and parsed.has("v", "V"):
             # `command -v NAME` only looks NAME up, as `type` does.
@@ -220,8 +223,8 @@ def _wrapper_name(words: list[Word]) -> str:
 
 def _wrapped_command(name: str, given: Arguments, words: list[Word]) -> list[Word]:
     """Return the command that the wrapper ``name`` starts. ``words`` are the words after the wrapper's own operands."""
-    if name == "env" and (line := given.value("S", "split-string")) != "":
-        return ["env", *_split(line), *words]
+    if name == "env" and (split_string := given.value("S", "split-string")) != "":
+        return ["env", *_split(split_string), *words]
     if name == "env" and words[:1] == ["-"]:
         return words[1:]
     if name == "flock" and words[:1] in (["-c"], ["--command"]):
@@ -263,6 +266,7 @@ def script_of(words: list[Word]) -> Script:
     if "n" in option_letters:
         return Script("", [])
     if "c" in option_letters:
+        # In `sh -c CODE NAME ARGUMENT…`, NAME becomes `$0`, so the parameters start after it.
         return Script(rest[0] if rest else "", rest[2:])
     if "s" in option_letters or not rest:
         return Script(None, rest, from_input=True)
@@ -271,6 +275,7 @@ def script_of(words: list[Word]) -> Script:
 
 def xargs_commands(words: list[Word], text: Word) -> list[list[Word]]:
     """Return the commands that ``xargs`` runs if ``text`` is its standard input."""
+    # An option that ends in `=` takes a value only if the value is attached, as in `-i{}`.
     valued = "I J n P d a s L E R S i= l= e= max-args max-procs delimiter arg-file max-chars max-lines"
     parsed = arguments(words[1:], valued, leading=True)
     command = parsed.operands or ["echo"]

@@ -46,6 +46,7 @@ class Disk:
         self._budget = budget
         self.uncertain = False
         self.made_from: dict[str, frozenset[str]] = {}
+        # For each path that the line copies or moves something to: where that content is before the line runs.
         self._copies: dict[str, str] = {}
         self.moved = set[str]()
         self._backups: dict[str, str] = {}
@@ -153,6 +154,7 @@ class Disk:
 
         With a trailing slash, as in ``link/``, a symbolic link stands for its target.
         """
+        # Without arguments, this only checks the line's limit on CPU time.
         self._budget.spend()
         if not word or len(word) > MAX_PATH_CHARACTERS or not (directory or word.startswith("/")):
             return ""

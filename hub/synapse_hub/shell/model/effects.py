@@ -66,6 +66,9 @@ class Discards:
     """Git removes uncommitted changes from the working tree, as in ``git restore`` or ``git stash``.
 
     Attributes:
+        files: which changes are removed. ``unignored`` covers tracked and untracked files, and ``all`` covers ignored
+            files as well.
+        submodules: whether the changes inside submodules are removed: not at all, as well, or exclusively.
         source: with ``commit``, the files are reset to a commit. With ``index``, staged changes are kept. With
             ``stash``, all the changes are kept in a stash entry.
         spelled_out: no pathspec came from a shell wildcard or from the output of a listing command.
@@ -376,6 +379,7 @@ class Configures:
     Attributes:
         key: the key in lower case. It may be a whole section.
         value: None if the key is unset, or if the value is unknown.
+        scope: whether the setting applies to one command (as with ``git -c``), to one worktree, or to all worktrees.
         file: the file that `git config` writes, as ``--show-scope`` names it. '' if the command gives a file's path.
     """
 

@@ -35,6 +35,7 @@ _SECONDS_PER_UNIT = {"-mmin": 60, "-mtime": 86_400}
 _VALUED = (*_PATTERN_TESTS, *_SECONDS_PER_UNIT, "-type", "-maxdepth", "-mindepth", "-size", "-newer", "-regex")
 _BYTES_PER_UNIT = {"": 512, "c": 1, "k": 1 << 10, "M": 1 << 20, "G": 1 << 30}
 _TYPES = {"f": stat.S_IFREG, "d": stat.S_IFDIR, "l": stat.S_IFLNK}
+# The basic-syntax spelling of each symbol that ``find -regex`` spells differently.
 _BASIC_SPELLING = {"+": r"\+", "?": r"\?", r"\+": "+", r"\?": "?"}
 _OR = ("-o", "-or")
 
@@ -115,6 +116,7 @@ def found_by(asked: Search, directory: str, disk: Disk) -> list[Word]:
 
     Raises: TooComplex.
     """
+    # `before_line` says where a path's content is now, before the line moves or copies it.
     if asked.query is None or not os.path.isdir(disk.before_line(directory)):
         return [None]
     paths: list[Word] = []
@@ -125,6 +127,7 @@ def found_by(asked: Search, directory: str, disk: Disk) -> list[Word]:
             paths.append(path)
     except (_Unsupported, regex.Unsupported, OutOfTime):
         return [*paths, None]
+    # `uncertain` means that an earlier command of the line may have created files that `disk` does not know.
     return [*paths, None] if disk.uncertain else paths
 
 

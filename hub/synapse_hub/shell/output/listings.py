@@ -43,6 +43,7 @@ def output_of(command: ShellCommand, earlier: Sequence[ShellCommand]) -> Word:
     Raises: CheckoutError, TooComplex.
     """
     called = invocation(command)
+    # The second argument lists the words that came from a wildcard. No listing depends on that.
     words = GitWords(called, ())
     if words.verb == "worktree":
         return worktree_listing.output_of(command, earlier)
@@ -58,6 +59,8 @@ def output_of(command: ShellCommand, earlier: Sequence[ShellCommand]) -> Word:
     text = _current_output(words, root)
     if text is None or words.verb != "branch":
         return text
+    # Of all listings, only a plain list of branches gets here after a Git command that writes. Follow any switch of
+    # branch.
     for earlier_command in filter(_writes, earlier):
         text = _after_switch(text, GitWords(invocation(earlier_command), ()))
     return text
@@ -68,6 +71,8 @@ def _is_understood(command: ShellCommand, words: GitWords) -> bool:
     if words.verb not in _LISTINGS or len(command.words) > _MAX_WORDS or None in command.words:
         return False
     called = invocation(command)
+    # Give up if the command uses another git dir (`elsewhere`), has `-c` settings, or has other options before the
+    # subcommand.
     if called.elsewhere or called.settings or {*called.options} - {"--no-pager"}:
         return False
     _, known_options = _LISTINGS[words.verb]
@@ -212,6 +217,8 @@ def _after_switch(listing: str, words: GitWords) -> str:
     """If ``words`` switch to a branch in ``listing``, move the asterisk that marks the current branch to its line."""
     if words.verb not in ("switch", "checkout") or len(words.operands) != 1:
         return listing
+    # `revision(0)` is the first operand. A name that is longer than the listing cannot occur in it, so it is cut to
+    # limit the pattern's size.
     target_marker = rf"(?m)^[* ] (?={re.escape(words.revision(0)[: len(listing)])}( |$))"
     if not re.search(target_marker, listing):
         return listing
@@ -253,6 +260,7 @@ def _hooks_path(words: GitWords, root: str) -> list[str] | None:
     if [str(word).lower() for word in words.operands] not in ([project_hooks.KEY], ["get", project_hooks.KEY]):
         return None
     entry = git_config.cached(layout.git_dir_of(root)).last(project_hooks.KEY)
+    # Only a directory of the guard's own hooks has a `stand_ins_owner`.
     return [entry.value] if entry and layout.stand_ins_owner(entry.value) else None
 
 
@@ -266,6 +274,7 @@ def _diff(words: GitWords, root: str) -> list[str] | None:
         return None
     files = _selected(words, root, checkout_state.files(root, Untracked.NONE), words.operands[len(revisions) :])
     diff_filter = words.value("diff-filter")
+    # A lower-case letter in `--diff-filter` excludes a status, which is not supported.
     if files is None or diff_filter != diff_filter.upper():
         return None
     paths = []

@@ -50,6 +50,7 @@ def _path(program: str, args: list[str], directory: str, disk: Disk) -> str:
     match program, args:
         case "pwd", _:
             return directory
+        # If the line creates a checkout, the top directory may differ from the one that is on the disk now.
         case "git", ["rev-parse", "--show-toplevel"] if directory and not disk.new_checkouts:
             return checkout.root_around(directory)
         case "dirname", [path]:
@@ -71,6 +72,7 @@ def _echo(given: list[str]) -> Word:
 def _printf(template: str, values: list[str]) -> Word:
     """Return the output of ``printf``, or None if the template has a conversion other than ``%s``."""
     parts = [unescaped(part) for part in template.replace("\\0", "\0").split("%s")]
+    # `unescaped` returns None for an unsupported backslash escape.
     if None in parts or "%" in template.replace("%s", "") or template.startswith("-"):
         return None
     slots = len(parts) - 1

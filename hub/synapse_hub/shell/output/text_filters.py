@@ -135,11 +135,13 @@ def _grep(given: Arguments, lines: list[str], disk: Disk) -> list[str]:
         patterns = [*map(regex.literal, patterns)]
     pattern = ("|" if extended else r"\|").join(patterns)
     if given.has("i"):
+        # `-i` is emulated by lowering the pattern's case. That would change the meaning of `\W` or `[A-Z]`.
         if re.search(r"\\[A-Z]|\[", pattern):
             raise Unsupported
         pattern = pattern.lower()
     if given.has("x", "w"):
         template = "^({})$" if given.has("x") else r"(^|\W)({})(\W|$)"
+        # A basic expression needs a backslash before each of the template's parentheses and bars.
         pattern = (template if extended else re.sub(r"[()|]", r"\\\g<0>", template)).format(pattern)
     matcher = Regex(pattern, disk.check_time, extended=extended)
     selected = [line for line in lines if matcher.occurs_in(line.lower() if given.has("i") else line) != given.has("v")]
@@ -198,9 +200,9 @@ def _awk_condition(text: str, disk: Disk) -> Callable[[int, str], bool]:
         return lambda number, _: _COMPARISONS[by_number["operator"]](number, int(by_number["number"]))
     if by_text := _AWK_EQUALITY.fullmatch(text):
         return lambda _, line: _COMPARISONS[by_text["operator"]](_awk_field(line, by_text["field"]), by_text["text"])
-    search = _match_or_raise(_AWK_MATCH, text)
-    matcher = Regex(search["pattern"].replace("\\/", "/"), disk.check_time, extended=True)
-    return lambda _, line: matcher.occurs_in(_awk_field(line, search["field"])) != bool(search["negated"])
+    by_pattern = _match_or_raise(_AWK_MATCH, text)
+    matcher = Regex(by_pattern["pattern"].replace("\\/", "/"), disk.check_time, extended=True)
+    return lambda _, line: matcher.occurs_in(_awk_field(line, by_pattern["field"])) != bool(by_pattern["negated"])
 
 
 def _awk_field(line: str, field: str | None) -> str:

@@ -22,6 +22,7 @@ def output_of(command: ShellCommand, earlier: Sequence[ShellCommand]) -> Word:
     """
     called = invocation(command)
     words = GitWords(called, ())
+    # `elsewhere` means that the command uses a git dir other than the checkout's own.
     if words.operands != ["list"] or words.options - {"porcelain"} or called.elsewhere:
         return None
     root = layout.root_around(os.path.realpath(called.directory)) if os.path.isdir(called.directory) else ""
@@ -55,6 +56,7 @@ def _apply(command: ShellCommand, entries: dict[str, list[str]], *, is_porcelain
     words = GitWords(invocation(command), ())
     if words.subcommand == "add" and (made := made_checkout(command)):
         path = os.path.realpath(made)
+        # `revision(N)` is the operand at index N, or '' if it is missing. The operands are `add PATH BRANCH`.
         branch = words.value("b", "B") or words.revision(2) or os.path.basename(path)
         if is_porcelain:
             entries[path] = [f"worktree {path}", f"HEAD {_NO_COMMIT}", f"branch refs/heads/{branch}", ""]
@@ -63,6 +65,7 @@ def _apply(command: ShellCommand, entries: dict[str, list[str]], *, is_porcelain
         return True
     if words.subcommand == "remove":
         path = os.path.realpath(joined(words.directory, words.revision(1)))
-        # Without --force, Git does not remove a worktree that has changes. So the worktree must stay in the list.
+        # Without --force, Git does not remove a worktree that has changes. So the worktree must stay in the list. With
+        # --force, the result is unknown if the path is not in the list.
         return not words.has("f", "force") or entries.pop(path, None) is not None
     return words.subcommand in ("list", "prune", "lock", "unlock")
