@@ -30,10 +30,12 @@ _IN_TERMINAL = "Run this in a terminal instead: synapse-git turns"
 def run(order: KeyOrder, env: Mapping[str, str], deadline: float) -> str:
     """Run the command, and return the JSON that blocks the prompt and shows the command's output.
 
+    ``order`` comes from the hub, and says which command to run, where, and for which of the agent's sessions.
     ``deadline`` is a value of `time.monotonic`.
     """
     word = order.arguments[0]
     try:
+        # Each session has one output file, which also serves as the lock for its commands.
         with key_output.open_for(order.session, env) as output:
             text = _run_exclusively(order, env, output, deadline)
     except OSError as error:

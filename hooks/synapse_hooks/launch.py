@@ -37,6 +37,7 @@ def main(arguments: list[str]) -> int:
         hook_input = sys.stdin.buffer.read()
     if name in _FORWARDED_HOOKS:
         answer = _ask_hub(name, pid, rest, hook_input)
+        # The answer's first line is the verdict. The rest is the message for the user.
         os.write(2, answer.partition(b"\n")[2])
         if not answer.startswith(b"ok"):
             return _REFUSED
@@ -65,10 +66,10 @@ def _answer_agent(arguments: list[str]) -> int:
     return 0
 
 
-def _ask_hub(name: str, pid: str, arguments: list[str], lines: bytes) -> bytes:
+def _ask_hub(name: str, pid: str, arguments: list[str], hook_input: bytes) -> bytes:
     from synapse_hooks import start_hub
 
-    return start_hub.answer(_request(name, pid, arguments, lines), os.environ)
+    return start_hub.answer(_request(name, pid, arguments, hook_input), os.environ)
 
 
 def _request(name: str, pid: str, arguments: list[str], hook_input: bytes) -> bytes:

@@ -44,6 +44,7 @@ def refresh(directories: Sequence[str], env: Mapping[str, str]) -> None:
     roots = [root for root in map(checkout.root_around, directories) if root]
     with _reporting_errors("submodules"):
         roots += worktree_setup.submodules(roots, env)
+    # Keep one checkout for each repository. `checkout.at` returns the git dir, and `checkout.shared` its common dir.
     for common_dir, root in {checkout.shared(checkout.at(root)): root for root in roots}.items():
         with _reporting_errors(root):
             _refresh_repository(root, common_dir, env)
@@ -103,6 +104,7 @@ def _refresh_agents(env: Mapping[str, str]) -> None:
         configuration.install_launcher(env)
         _print_line(f"updated {launcher}")
     if os.path.isdir(f"{configuration.folder(env)}/claude-plugin"):
+        # This call writes the plugin's files anew.
         agents_install.plugin_path(env)
     for path in configuration.records(env):
         with _reporting_errors(path):
@@ -113,12 +115,15 @@ def _refresh_agents(env: Mapping[str, str]) -> None:
 def _refresh_settings(record: Mapping[str, Any], env: Mapping[str, str]) -> None:
     """Update one agent's settings file. ``record`` is what `agents install` has stored about that file."""
     path = record.get("file", "")
+    # The record does not say which agent the file belongs to, so try every agent.
     for harness, program in PROGRAMS.items():
         settings = configuration.Configuration(harness, path, env)
         state, _ = settings.state()
+        # `fits_version` is true if the file has exactly the hooks for the agent's installed version.
         needs_update = state == "outdated" or (state == "installed" and not settings.fits_version())
         if not needs_update:
             continue
+        # `after` is the file's text just after we installed our hooks.
         if "after" in record and settings.wanted.state(record["after"]) == "installed":
             # The file as it was installed is still up to date. So the difference is the user's own edit, which must
             # stay.

@@ -42,7 +42,9 @@ def by_id(call_id: str | None) -> Finder:
         return running_calls.latest
 
     def find(env: Mapping[str, str], agent: str) -> RunningCall | None:
+        # If a newer release wrote the file of running calls, no call is found.
         with suppress(NewerFile):
+            # The list also has the calls of the other agents in the same session.
             for call in reversed(running_calls.of(env, agent)):
                 if (call.agent, call.id) == (agent, call_id):
                     return call

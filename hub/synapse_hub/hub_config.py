@@ -316,6 +316,7 @@ def _check(file: HubFile) -> None:
 
 
 def _check_namespace(name: str, namespace: Namespace, file: HubFile) -> None:
+    # Names that begin with `local:` are reserved for the claims that stay on one machine.
     if name.startswith("local:") or not name.strip() or not name.isprintable():
         raise ValueError(f"{name!r} cannot be the name of a namespace that hubs share")
     if len(name.encode()) > MAX_NAME_BYTES:

@@ -123,6 +123,7 @@ class HookRefresh:
         """
         if self._first_hub:
             self._mark()
+        # The marker file holds the fingerprint of the installation whose hooks were last updated.
         elif not files.holds(self._marker, self._fingerprint, 0o600) or _shared_hooks_are_gone():
             thread = threading.Thread(target=self._run_and_mark, args=([*roots],), daemon=True)
             thread.start()
@@ -149,6 +150,9 @@ class HookRefresh:
 
 
 def _shared_hooks_are_gone() -> bool:
+    """Return true if the hooks that earlier releases shared among all repositories are missing, but their Git
+    configuration file remains.
+    """
     data = hub_process.data_dir(os.environ)
     return os.path.exists(f"{data}/hooks.gitconfig") and not os.path.exists(f"{data}/hooks/prepare-commit-msg")
 

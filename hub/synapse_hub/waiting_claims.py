@@ -130,7 +130,9 @@ class WaitQueue(Generic[T]):
 
 def _stalled_by(command: TakeClaim) -> frozenset[str]:
     """Return the holders that cannot release their claims while ``command`` waits."""
+    # `within` holds the processes of the `synapse-git run` commands that the request is sent from.
     stalled = {command.agent, *command.within}
+    # `process` is set if the claim is for a `synapse-git run`. `is_session` is true for a subagent too.
     if command.process and agent_names.is_session(command.agent):
         # If a subagent's `synapse-git run` waits, its parent session is stalled too. The session waits for the
         # subagent, and the run has no time limit.

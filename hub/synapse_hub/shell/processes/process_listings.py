@@ -52,6 +52,7 @@ def _rows(command: ShellCommand, earlier: Sequence[ShellCommand]) -> list[str]:
         case "pgrep", words:
             return _pgrep(words)
         case "pidof", words:
+            # `known_arguments` takes the accepted options: first those without a value, then those with one.
             newest_first = reversed(process_search.by_name(known_arguments(words, "x")))
             pids = _table(newest_first, "pid")
             return [" ".join(pids)] if pids else []
@@ -59,11 +60,13 @@ def _rows(command: ShellCommand, earlier: Sequence[ShellCommand]) -> list[str]:
             return _table(process_search.by_use(known_arguments(words, "", "n"), command.directory), "pid")
         case "lsof", words:
             return lsof_listing.rows(words, command.directory)
+        # In `ps auxww`, the `w` only widens the output.
         case "ps", [str(form)] if columns := _PS_COLUMNS.get(form.lstrip("-").rstrip("w")):
             return ["HEADER", *_table(process_table.entries(), columns)]
         case "ps", ["-eo" | "-Ao" | "axo" | "-axo", str(columns)]:
             header = [] if columns.endswith("=") else ["HEADER"]
             return [*header, *_table(process_table.entries(), columns.replace("=", ""))]
+        # An earlier command that writes files may change the PID file.
         case "cat", [str(name)] if all(map(programs.only_reads, earlier)):
             return _pid_file(joined(command.directory, name))
     return []

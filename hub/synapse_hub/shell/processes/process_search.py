@@ -117,6 +117,7 @@ def by_pattern(given: Arguments) -> list[SafeProcess]:
     """Return the processes that ``pgrep`` selects with these arguments. Raises: Unsupported."""
     parents, groups = given.value("P", "parent"), given.value("g", "pgroup")
     users = given.value("u", "U", "euid", "uid")
+    # An option's value is '' if the option is absent, and None if only the running shell knows the value.
     if parents is None or groups is None or len(given.operands) > 1:
         raise Unsupported
     if not (given.operands or parents or groups or users):
@@ -136,8 +137,8 @@ def by_pattern(given: Arguments) -> list[SafeProcess]:
         if given.has("f", "full"):
             return matches(" ".join(process.cmdline()))
         # Linux truncates a process name, and pgrep matches the truncated name. psutil would restore the full name.
-        known = processes.look_up(process.pid)
-        return known is not None and matches(known.program)
+        kernel_entry = processes.look_up(process.pid)
+        return kernel_entry is not None and matches(kernel_entry.program)
 
     selected = select(is_wanted)
     if given.has("n", "newest"):
