@@ -28,6 +28,8 @@ def notes(parts: Sequence[Part], chosen: Chosen, result: str) -> list[str]:
     renamers_by_path = {}
     for part in parts:
         path = repo_paths.show(part.file.path)
+        # `part.own` is set only if the file was divided by line. Its `imports` maps each name that was taken from
+        # another writer's import to the writers of that import.
         if part.own and part.own.imports:
             names = ", ".join(map(texts.safe, part.own.imports))
             importers = _listed(NOBODY.union(*part.own.imports.values()))
@@ -75,6 +77,7 @@ def renames_left_out(part: Part, chosen: Chosen) -> Writers:
         return NOBODY
     selected = set(part.own.selection.texts)
     writers = NOBODY
+    # A "touch-up" is another agent's rename or reformatting within an uncommitted line.
     for line, touch_up in line_owners.touch_ups(part.file.owned.lines or ()):
         has_earlier_text = not selected.issuperset(touch_up.after) and selected.issuperset(touch_up.before)
         if has_earlier_text and touch_up.renames() and any(map(chosen, line.added_by)):

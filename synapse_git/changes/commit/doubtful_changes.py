@@ -33,18 +33,20 @@ def _with_doubts(work: Work, request: CommitSpec) -> Plan:
     if not request.without_corrections:
         _take_changes_of_hooks(work, request)
     planned = planning.plan(work, request)
-    # The hook's changes may depend on changes that are left out. That must not block the agent's own commit, so try
-    # again without the hook's changes.
+    # `ties` lists the plan's dependencies on changes that are left out. The hook's changes may have caused them. That
+    # must not block the agent's own commit, so try again without the hook's changes.
     if planned.ties and work.taken_doubts:
         work.taken_doubts.clear()
         planned = planning.plan(work, request)
     # The request excludes the user's corrections, and a doubtful change may be such a correction.
     if request.without_corrections:
         return planned
+    # The writer of a doubtful change has a combined name, such as "claude-1 or you".
     agent_by_doubtful_name = {f"{name} or {YOU}": name for name in request.writers}
     # The user may also have saved an unrelated edit in the same file. So first try only the doubtful lines that are
     # adjacent to the agent's own changes.
     for only_adjacent in (True, False):
+        # `others` has the writers of the left-out changes that the commit still needs.
         if not any(writer.is_doubtful for writer in planned.others):
             break
         for writer, path in prerequisites.find(work, request, planned):

@@ -29,8 +29,8 @@ def added_to(parts: Sequence[Part], work: Work, chosen: Chosen, pathspecs: Colle
         writer = Writer((agent,))
         if not chosen(writer) or not matches(path, pathspecs):
             continue
-        # If the file stays tracked and has uncommitted edits, those are committed in the usual way, by who wrote each
-        # line. `committing` then applies the staged mode.
+        # Mode 0 means that the file is no longer tracked. If the file stays tracked and has uncommitted edits, those
+        # are committed in the usual way, by who wrote each line. `committing` then applies the staged mode.
         if not change.mode or not work.file(path):
             with suppress(FileNotFoundError):
                 by_path[path] = _part(work, path, change, writer)
@@ -46,7 +46,9 @@ def _part(work: Work, path: str, change: IndexChange, writer: Writer) -> Part:
     status = os.lstat(full)
     copy = Copy(status.st_mode, status.st_size) if change.mode else Copy()
     state = FileState(copy, Stamp(), Ownership(whole=frozenset({writer})), status.st_mtime, change.base)
+    # Only a symlink gets a content here. For a regular file, None means that the content is read from the worktree.
     target = os.fsencode(os.readlink(full)) if stat.S_ISLNK(copy.mode) else None
+    # `list` and `dict` stand in for the callbacks that describe the other changed files. They return empty results.
     file = FileWork(path, state, change.mode, lambda _: target, list, list, dict, list)
     file.content = target
     return Part(file, Blob(change.mode, target), partial=False, is_recorded=False)

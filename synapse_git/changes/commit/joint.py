@@ -33,6 +33,8 @@ def sources(work: Work, agent: str) -> frozenset[str]:
         if file.path not in recorded or not any(map(written_by(agent), file.owners)):
             continue
         for writer in recorded[file.path].ownership.owners:
+            # `passed_to` marks lines that were handed over with a task, and that still carry the earlier writer's name.
+            # `inherited` and `adopted_from` say where the lines that the agent has taken over came from.
             if writer.passed_to:
                 source_names.add(writer.name)
             elif written_by(agent)(writer):
@@ -43,8 +45,11 @@ def sources(work: Work, agent: str) -> frozenset[str]:
 def has_new_lines(work: Work, request: CommitRequest) -> bool:
     """Return true if the agent has written or received changes since its request, which its message may not cover."""
     is_own = written_by(request.agent)
+    # `request.terms` holds what the agent asked for, and `at` is the time of the request.
     for stored in work.store.entries_naming(request.agent, request.terms.at, math.inf):
         entry = stored.entry
+        # It is no edit if Git only moved lines, if the entry only adds a delayed copy of an earlier change, or if a
+        # commit's hooks made the change.
         is_edit = not (entry.moved or entry.late or entry.by_hooks)
         if stored.worktree == work.worktree and is_edit and is_own(entry.writer) and work.file(stored.path):
             return True
@@ -59,8 +64,8 @@ def in_writing_order(env: Mapping[str, str], work: Work, requests: Sequence[Comm
     """
     entries = []
     for file in work.files():
-        writers = [request for request in requests if any(map(written_by(request.agent), file.owners))]
-        if len(writers) > 1:
+        requests_of_writers = [request for request in requests if any(map(written_by(request.agent), file.owners))]
+        if len(requests_of_writers) > 1:
             entries += [stored.entry for stored in work.store.latest_entries_of(work.worktree, file.path, _MAX_ENTRIES)]
 
     def first_write(request: CommitRequest) -> float:
@@ -101,6 +106,7 @@ def replaced_lines(parts: Sequence[Part], agent: str) -> Iterator[tuple[str, byt
     is_own = written_by(agent)
     for part in parts:
         lines = part.file.owned.lines or ()
+        # These lines were replaced, but all that their writer changed in them is still in the file.
         extended = extensions.extended(lines)
         committed = {text.strip() for text in line_matching.split(part.blob.content or b"")}
         for index, line in enumerate(lines):

@@ -61,6 +61,7 @@ class Trials:
         own, others = list(self._request.writers), list[str]()
         is_exact = True
         while (plan := self.plan([*own, *others])).ties:
+            # `plan.others` has the writers of the left-out changes that this plan depends on.
             required_agents = _agents(plan.others | self._corrected_agents(plan))
             new_agents = [name for name in required_agents if name not in own and name not in others]
             if not new_agents:
@@ -75,7 +76,10 @@ class Trials:
         return others
 
     def plan(self, writers: Sequence[str]) -> Plan:
-        """Return the plan for ``writers``: the request itself if they are its writers, or else all of their changes."""
+        """Return the plan of a commit by ``writers``.
+
+        If they are the request's own writers, plan the request itself. Otherwise plan a commit of all their changes.
+        """
         key = frozenset(writers)
         if key not in self._plans:
             request = self._request if key == set(self._request.writers) else CommitSpec(writers)
@@ -87,6 +91,7 @@ class Trials:
 
         That change may be a correction, and a correction is committed together with the corrected agent's changes.
         """
+        # `corrected_agents` is None unless the commit includes the user's corrections. `PERSON` is the user.
         if not self._work.corrected_agents or PERSON not in plan.others:
             return NOBODY
         return NOBODY.union(*(line.corrects for cut in plan.cuts for line in cut.lines))

@@ -12,6 +12,7 @@ from synapse_git.history.storage.makers import Maker
 from synapse_git.repo import commit_lists, git
 
 _MAX_COMMITS = 200
+# The maker of a commit that has no record: the user, whose agent name and session are empty.
 _PERSON = Maker("", "")
 
 
@@ -22,9 +23,11 @@ def has_recent(work: Work, head: str, agent: str, actors: KnownActors) -> bool:
     """
     name = session_of(agent)
     session = actors.get(name)
+    # A "turn" is the agent's work on one prompt.
     turn = turns.newest(work.store, name) if agent else None
 
     def is_own(maker: Maker) -> bool:
+        # `partners` has the other sessions whose changes a joint commit includes.
         if actors.key_of(session_of(agent)) in maker.partners:
             return True
         # Agent names are reused, so an earlier session of the same name may have made the commit.

@@ -84,6 +84,7 @@ def _of_text(work: TurnWork, file: FileWork, span: TurnSpan) -> TurnResult | Non
     added = {index: line.text for index, line in enumerate(turn_lines) if line.added_by and index not in deleted}
     dependencies = _rewritten_lines(work, file, span, added)
     selection = KeptLines(lines, [not line.removed_by for line in lines])
+    # All changes in `lines` stay. `is_earlier` makes the checks treat the result as a version that the file has had.
     cut = Cut(file_cuts.paths_of(file), selection, kept, lambda _: True, is_earlier=True)
     return TurnResult(_part(file, Blob(span.left.mode, kept)), cut, dependencies, lacks_lines=bool(deleted))
 
@@ -97,9 +98,9 @@ def _rewritten_lines(work: TurnWork, file: FileWork, span: TurnSpan, added: Mapp
     later = frozenset(write.writer for write in span.later)
     removers = {line.text: line.removed_by & later for line in file.owned.lines or ()}
     harmless = _renamed_or_extended(work, file) if later else set()
-    left, present = line_matching.split(span.left.content or b""), line_matching.split(file.content or b"")
+    after_turns, present = line_matching.split(span.left.content or b""), line_matching.split(file.content or b"")
     dependencies = []
-    for number, indexes in later_edits.rewritten(left, present):
+    for number, indexes in later_edits.rewritten(after_turns, present):
         texts = [added[index] for index in indexes if index in added and added[index] not in harmless]
         if texts:
             dependencies.append(
@@ -120,6 +121,7 @@ def _renamed_or_extended(work: TurnWork, file: FileWork) -> set[bytes]:
     # the ordinary `Work` know about all renames.
     ordinary_work = Work(work.store, work.worktree, work.tree)
     if (recorded := ordinary_work.file(file.path)) and (lines := recorded.owned.lines):
+        # Splitting off other writers' uncommitted renames adds lines with the texts that the agent first wrote.
         separated = pending_renames.left_out(lines, written_by(work.agent), ordinary_work.other_files)
         texts.update(line.text for line in set(separated).difference(lines))
         texts.update(lines[index].text for index in extensions.committable(lines))

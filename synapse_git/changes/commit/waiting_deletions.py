@@ -27,6 +27,8 @@ def find_dependencies(skipped: Iterable[FileWork], files: Sequence[FileWork], ch
             continue
         lines = file.divisible_lines or []
         for index, line in enumerate(lines):
+            # `is_moved` marks a removed line that HEAD has elsewhere. Whoever is in its `added_by` has only moved it
+            # here.
             is_deleted = line.is_moved and any(map(chosen, line.removed_by)) and is_significant(line.text)
             if is_deleted and not _is_deleted_at_old_place(line.text, files, chosen):
                 number = 1 + len(line_owners.current(lines[:index]))

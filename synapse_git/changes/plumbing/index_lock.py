@@ -52,6 +52,8 @@ def take(git_dir: str, token: str) -> int | None:
         try:
             os.link(draft, lock)
         except OSError:
+            # The file system may lack hard links, so create the lock directly. If the lock exists by now, this raises
+            # `FileExistsError` too.
             os.close(descriptor)
             descriptor = _create(lock, holder)
     except FileExistsError:

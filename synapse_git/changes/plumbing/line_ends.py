@@ -26,6 +26,7 @@ def candidates(checked_out: bytes, model: bytes | None, size: int) -> list[bytes
     with_lf = checked_out.replace(_CRLF, _LF)
     modelled = [_with_ends_of(with_lf, model, end) for end in (None, _CRLF, _LF)] if model and _LF in model else []
     forms = [*modelled, checked_out, with_lf, with_lf.replace(_LF, _CRLF)]
+    # Put the forms of the right size first, and drop duplicates.
     ranked = [*dict.fromkeys([*(text for text in forms if len(text) == size), *forms])]
     return ranked[: ranked.index(checked_out) + 1]
 

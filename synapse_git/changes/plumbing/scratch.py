@@ -27,6 +27,7 @@ def process_token() -> str:
 
 @cache
 def _token(_pid: int) -> str:
+    """Return one random string for each PID, so that a forked child gets its own."""
     return os.urandom(4).hex()
 
 
