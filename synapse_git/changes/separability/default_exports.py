@@ -38,6 +38,7 @@ def find_dependencies(tree: WorkingTree, cuts: Sequence[Cut]) -> Iterator[Depend
     imports = CutImports(tree, cuts)
     for cut in scripts:
         for index, module in _added_imports(cut):
+            # The suppliers are the changed files that define or re-export the name, if the result lacks it.
             for supplier in imports.suppliers(cut, module, "default") or ():
                 if supplier.path in exporters:
                     _, left_out = supplier.sides(exporters[supplier.path])

@@ -41,6 +41,7 @@ def divide(work: Work, cuts: Sequence[Cut]) -> list[Dependency]:
     """
     dependencies: list[Dependency] = []
     for cut in cuts:
+        # Check a file that has both kept and left-out changes, unless its result is a version that it has really had.
         if cut.is_divided and not cut.is_earlier:
             dependencies += _in_one_file(work, cut)
     dependencies += names.find_dependencies(work.tree, cuts)
@@ -66,7 +67,7 @@ def _in_one_file(work: Work, cut: Cut) -> list[Dependency]:
     git_agrees = git_merge.agrees(work.tree, cut)
     # `git_agrees` is None for a conflict, and False if Git's merge gives another result. If Git gets the same result,
     # the changes do not touch.
-    if not git_agrees and (dependencies := _by_units(cut, versions)):
+    if not git_agrees and (dependencies := _between_touching_changes(cut, versions)):
         return dependencies
     if (dependencies := [*moved_blocks.find_dependencies(cut)]) and not versions.include_result:
         return dependencies
@@ -86,7 +87,7 @@ def _by_syntax(cut: Cut) -> list[Dependency]:
     return [Dependency(cut.path, _first_shared_line(cut), "syntax", *cut.sides(range(len(cut.lines))), detail)]
 
 
-def _by_units(cut: Cut, versions: EarlierVersions) -> list[Dependency]:
+def _between_touching_changes(cut: Cut, versions: EarlierVersions) -> list[Dependency]:
     """Return the dependencies between touching changes that rewrite each other, or share a statement or block.
 
     A rewrite always counts. Any other dependency is dropped if the kept change is only layout, or if an earlier version
@@ -118,6 +119,7 @@ def _without_parser(cut: Cut, versions: EarlierVersions) -> list[Dependency]:
     for block in versions.new_places(block for block in blocks if _is_mixed(cut, block)):
         if layout.is_all_that_stays(cut, block):
             continue
+        # Do not blame a kept writer who had finished before the left-out writer began.
         kept, left_out = versions.out_of_order(*cut.sides(block))
         dependencies.append(Dependency(cut.path, cut.line_number(block.start), "unparsed", kept, left_out, _UNPARSED))
     return dependencies
@@ -140,7 +142,10 @@ def breaks_syntax(cut: Cut) -> bool:
 
 
 def _shared_blocks(cut: Cut) -> list[range]:
-    """Return the blocks that have both a change that stays and a change that is left out."""
+    """Return the blocks that have both a change that stays and a change that is left out.
+
+    `Cut.sides` returns the writers of each kind.
+    """
     return [block for block in separation.blocks(cut.lines) if all(cut.sides(block))]
 
 

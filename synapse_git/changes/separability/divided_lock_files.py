@@ -34,6 +34,7 @@ def between_installs(cut: Cut, versions: EarlierVersions) -> list[Dependency]:
     if cut.content in (cut.base.content, cut.whole.content) or versions.include_result:
         return []
     base, result, whole = (lock_entries.read(cut.path, one.content) for one in (cut.base, cut.result, cut.whole))
+    # The lock file cannot be parsed, or it has no entry for any package.
     if base is None or result is None or whole is None or base.keys() | whole.keys() == {PROJECT}:
         detail = "this lock file holds together only as an install has left it"
     elif shared := _shared_packages(base, result, whole):
@@ -52,6 +53,7 @@ def _shared_packages(base: Entries, result: Entries, whole: Entries) -> set[str]
     still_needed = lock_entries.names_in(_lines_only_in(result, whole))
     shared = (kept | needed) & left_out
     shared |= kept & still_needed & base.keys()
+    # `PROJECT` is the key for the parts of the lock file that belong to no dependency.
     return shared - {PROJECT}
 
 
@@ -82,6 +84,7 @@ def to_manifests(work: Work, cuts: Sequence[Cut]) -> Iterator[Dependency]:
         if base is None or result is None or whole is None:
             continue
         kept, left_out = _differing(base, result), _differing(result, whole)
+        # `may_depend` is false if the lines that the file's result adds are older than all left-out changes.
         if manifest.may_depend and lock.content != lock.whole.content:
             yield from _not_locked(manifest, lock, (kept | _overridden(manifest, lock)) - left_out)
         if lock.may_depend and lock.content != lock.base.content:
@@ -107,6 +110,7 @@ def _not_locked(manifest: Cut, lock: Cut, packages: Iterable[str]) -> Iterator[D
         locked = _mentions(lock.result, package)
         if not declarers or (locked and overlap(declarers, kept_installers)):
             continue
+        # The result locks the package as the base does, and only the left-out changes alter that.
         if locked == _mentions(lock.base, package) != _mentions(lock.whole, package):
             detail = f"it changes the package {texts.safe(package)}, and {repo_paths.show(lock.path)} would lack that"
             yield Dependency(manifest.path, 0, "needs", declarers, installers, detail)

@@ -43,7 +43,7 @@ class EarlierVersions:
         contents = self._contents()
         while wanted and (content := next(contents, None)) is not None:
             marked = b"\0\n" + content.removesuffix(b"\n") + b"\n\0"
-            wanted = {block: place for block, place in wanted.items() if place not in marked}
+            wanted = {block: text for block, text in wanted.items() if text not in marked}
         return list(wanted)
 
     def out_of_order(self, kept: Writers, left_out: Writers) -> tuple[Writers, Writers]:
@@ -68,12 +68,14 @@ class EarlierVersions:
 
     def content_at(self, time: float) -> bytes:
         """Return the file's content at this Unix time, or its current content if that version is not recorded."""
+        # The entries are newest first, so `later[-1]` is the first change after `time`.
         later = [entry for entry in self._entries if entry.at > time]
         if not later:
             return self._cut.whole.content
         copy = later[-1].before
         if copy is None or later[-1].is_from_head:
             return self._cut.base.content
+        # An `outdated` copy has only the content of an earlier version.
         content = self._work.store.blobs.get(copy.blob) if copy.blob and not copy.outdated else None
         return self._cut.whole.content if content is None else content
 

@@ -22,6 +22,8 @@ from synapse_git.history.lines.writers import NOBODY
 def find_dependencies(work: Work, cuts: Sequence[Cut]) -> Iterator[Dependency]:
     """Yield the dependencies caused by extractions that the history could not record as a move."""
     for cut in cuts:
+        # Skip a file unless it has both kept and left-out changes. Also skip it if the result is a version that the
+        # file has really had.
         if not cut.is_divided or cut.is_earlier:
             continue
         for block in separation.blocks(cut.lines):
@@ -44,6 +46,7 @@ def _emptied(work: Work, cut: Cut, block: range) -> Iterator[Dependency]:
         if not name or _body(cut, cut.result, index):
             continue
         _, left_out = cut.sides(_body(cut, cut.whole, index))
+        # `new_places` returns the block if no earlier version of the file had the result's text there.
         if left_out and EarlierVersions(work, cut).new_places([block]):
             detail = f"the new function {name.decode()} would be empty"
             yield Dependency(cut.path, cut.line_number(index), "move", header.added_by, left_out, detail)

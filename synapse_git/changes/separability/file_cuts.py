@@ -31,6 +31,7 @@ def relevant(files: Sequence[FileWork], asked: Collection[str]) -> Iterator[File
     for file in files:
         if file.path in asked or file.owners & writers or groups & _groups(file.path):
             wanted.append(file)
+    # `origin` is the deleted file that a file was renamed from.
     old_names = {file.origin.file.path for file in wanted if file.origin}
     return (file for file in wanted if file.path not in old_names)
 

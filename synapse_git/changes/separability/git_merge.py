@@ -41,6 +41,7 @@ def agrees(tree: WorkingTree, cut: Cut) -> bool | None:
             whole.append(line.text)
 
     def comparable(texts: Sequence[bytes]) -> bytes:
+        # Ignore line endings and JSON's separating commas, which depend on the neighbouring lines.
         stripped = json_commas.stripped([*map(line_matching.without_end, texts)], cut.whole.content)
         return b"".join(text + b"\n" for text in stripped)
 

@@ -119,4 +119,5 @@ class _CutFiles:
         return [path for path in (*self._disk.paths(), *self._cuts) if posixpath.dirname(path) == directory]
 
     def landmarks(self) -> Iterable[str]:
+        """Return the files that an import can lead to from anywhere in the project, such as each package.json."""
         return [path for path in (*self._disk.paths(), *self._cuts) if path.endswith(LANDMARKS)]

@@ -34,6 +34,7 @@ def lost_definition(user: Cut, use: Mention, supplier: Cut) -> int | None:
         if member.is_import or _has_member(result, member):
             continue
         is_renamed = _is_renamed(supplier, member, whole, result)
+        # If the class has a base that another file defines, that base may still supply the member.
         may_be_inherited = bool(member.owner and result.foreign_bases(member.owner)) and not is_renamed
         if not may_be_inherited and _is_meant(user, use, member, supplier.path, is_renamed=is_renamed):
             return supplier.whole.indexes[member.row]

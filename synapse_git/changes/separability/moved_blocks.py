@@ -49,6 +49,7 @@ def _unique(cut: Cut, version: CutVersion) -> dict[bytes, int]:
 def _enclosing(version: CutVersion, index: int) -> list[int]:
     """Return the indexes of the lines that open the blocks or statements around a line, innermost first."""
     openers: list[int] = []
+    # A line's "anchor" is the line that opens its block, or that it continues. Row -1 stands for the file itself.
     anchor = version.source.anchor(version.rows[index])
     while anchor and anchor.row >= 0 and version.indexes[anchor.row] not in openers:
         openers.append(version.indexes[anchor.row])

@@ -29,6 +29,7 @@ def added_to(dependencies: Sequence[Dependency], cuts: Sequence[Cut]) -> list[De
     for move in moves.shared_moves({cut.path: cut.lines for cut in cuts}):
         source, destination = by_path[move.source.path], by_path[move.destination.path]
         if source.stays(move.movers):
+            # A move is "pure" if the kept changes reproduce the moved code exactly as HEAD has it.
             if move.is_pure(destination.stays):
                 result = [dependency for dependency in result if not _only_touches(dependency, destination, move)]
             result += _left_behind(source, move)
@@ -45,6 +46,7 @@ def _left_behind(source: Cut, move: MovedBlock) -> Iterator[Dependency]:
     The move has not carried those removals along, so the removed lines would reappear at the old location.
     """
     left_out = frozenset(writer for writer in move.removals() if not source.stays(frozenset({writer})))
+    # `is_earlier` means that the result is a version that the file has really had.
     if left_out and not source.is_earlier:
         line = source.line_number(move.source.start)
         yield Dependency(source.path, line, "move", move.movers, left_out, moved_blocks.MOVED)
@@ -57,12 +59,14 @@ def _missing_names(source: Cut, destination: Cut) -> Iterator[Dependency]:
     new file.
     """
     result = destination.result
+    # `is_moved` marks a removed line that HEAD has at the old location.
     returning = {index for index in result.indexes if destination.lines[index].is_moved}
     if not returning or source is destination:
         return
     before, after = source.base.source.declarations(), result.source.declarations()
     if before is None or after is None:
         return
+    # If the files of a package see each other's names, only the old file's imports can be missing in the new one.
     has_packages = FAMILIES[parsers.family(source.path)].is_package_scoped
     names = set()
     for definition in before.definitions:
@@ -71,6 +75,7 @@ def _missing_names(source: Cut, destination: Cut) -> Iterator[Dependency]:
     names.difference_update(definition.name for definition in after.definitions if not definition.owner)
     for use in result.source.uses(names):
         index = result.indexes[use.row]
+        # A plain use is a bare name, such as `total` but not `cart.total`.
         if use.form is Form.PLAIN and index in returning:
             line = destination.lines[index]
             detail = f"as it is committed, the moved code uses {use.name}, which this file lacks"

@@ -135,9 +135,9 @@ class _Family:
         self._cuts = cuts
         self._is_package_scoped = is_package_scoped
         self._dropped = {cut.path: _dropped_words(cut) for cut in cuts}
-        self._brought = _words_at_risk(cuts, set[str]().union(*self._dropped.values()))
+        self._at_risk_words = _words_at_risk(cuts, set[str]().union(*self._dropped.values()))
         self._replaced = {cut.path: _replaced_words(cut) for cut in cuts}
-        self._suspects = set[str]().union(*self._brought.values(), *self._replaced.values())
+        self._suspects = set[str]().union(*self._at_risk_words.values(), *self._replaced.values())
         self._mentions: dict[int, dict[str, list[Mention]]] = {}
         self._lost_members: dict[str, _Lost | None] = {}
         self._suppliers_of = cache(self._find_suppliers)
@@ -153,11 +153,11 @@ class _Family:
         """Yield the dependencies of all files: first of a file's unchanged lines, and then of its brought lines."""
         for cut in self._cuts:
             yield from self._in_unchanged_lines(cut)
-            if not self._brought[cut.path]:
+            if not self._at_risk_words[cut.path]:
                 continue
             brought = set(_brought_lines(cut))
             for name, mentions in self._in(cut.result).items():
-                if _is_rewound(cut) and _word_of(name) not in self._brought[cut.path]:
+                if _is_rewound(cut) and _word_of(name) not in self._at_risk_words[cut.path]:
                     continue
                 uses = [use for use in mentions if cut.result.indexes[use.row] in brought]
                 if dependency := self._first_tie(cut, uses):
@@ -289,6 +289,7 @@ class _Family:
 
     def _lost_import(self, cut: Cut, use: Mention) -> _Lost | None:
         suppliers = self._imports().suppliers(cut, use.specifier, use.name) if use.specifier else None
+        # None means that resolving the import gave no answer.
         if suppliers is None:
             lost = self._lost_by_file_name(cut, use)
             return None if lost and _is_from_another_package(cut, use, lost.cut.path) else lost
@@ -348,11 +349,13 @@ class _Family:
         return None
 
     def _lost_module(self, cut: Cut, use: Mention) -> _Lost | None:
+        # `specifier` is the module's whole path, as the import spells it.
         if use.specifier:
             lost = self._imports().lost_files(cut, use.specifier)
             if lost:
                 file, is_in_whole = lost[0]
                 return _Lost(file, None, is_in_whole)
+            # `lost` is empty if the result has the module, and None if the module could not be resolved.
             if lost is not None or not use.specifier.startswith(_PROJECT_PATHS):
                 return None
         return self._lost_file(use.name)
@@ -429,6 +432,8 @@ def _brought_lines(cut: Cut) -> Iterator[int]:
     """Yield the indexes of the result's lines that a kept change has added, or whose removal is left out."""
     for index in cut.result.indexes:
         line = cut.lines[index]
+        # `may_depend` is false if the result's added lines are older than all left-out changes, and so cannot need
+        # them.
         if line.removed_by or (cut.may_depend and line.added_by and cut.stays(line.added_by)):
             yield index
 

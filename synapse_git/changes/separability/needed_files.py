@@ -58,6 +58,7 @@ def possible_users(files: Iterable[FileWork], missing: Sequence[FileWork]) -> It
     """Yield the paths of the ``files`` whose text contains the name of a ``missing`` file."""
     missing_names = {posixpath.basename(file.path) for file in missing}
     for file in files if missing else ():
+        # Only a text file has `runs`, the record of who wrote which lines.
         if file_kinds.is_code(file.path, b"") and file.state.ownership.runs is not None:
             spelled = set(_possible_paths(file.path, repo_paths.from_bytes(file.content or b"")))
             if not missing_names.isdisjoint(map(posixpath.basename, spelled)):
@@ -122,9 +123,11 @@ class _MissingFiles:
 
         That is possible if no agent's edit tool wrote the file, and the file is newer than the code.
         """
+        # The writer is a guess if it is known only from the time of the change.
         if any(owner.agents and not owner.is_guess for owner in file.owners):
             return False
         state = self._work.store.file(self._work.worktree, cut.path)
+        # Compare when the code got its current content with when the file first differed from HEAD.
         return state is not None and state.copy.at < file.state.since
 
     @cached_property

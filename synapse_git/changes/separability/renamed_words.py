@@ -36,6 +36,7 @@ class _Rename(NamedTuple):
 
 def find_dependencies(cuts: Sequence[Cut]) -> Iterator[Dependency]:
     """Yield a dependency on a left-out rename for each file that has one, at most one for each file."""
+    # Keep the files that are code, whether or not we can parse them.
     code = [cut for cut in cuts if cut.lacks_parser or parsers.family(cut.path)]
     renames = _left_out_renames(code)
     for cut in code:
@@ -79,12 +80,14 @@ def _mentions(version: CutVersion, word: bytes) -> list[Mention]:
 
 
 def _is_only_local(version: CutVersion, word: bytes) -> bool:
+    """Return true if ``version`` neither offers ``word`` as a member or importable name, nor uses it as a member."""
     return not any(mention.role in (Role.OFFERS, Role.REACHES) for mention in _mentions(version, word))
 
 
 def _member_definitions(version: CutVersion, word: bytes) -> set[int]:
     """Return the indexes of the lines that define a method or a field called ``word``."""
     mentions = [mention for mention in _mentions(version, word) if mention.name == word.decode()]
+    # `OFFERS` marks a definition of a member or of an importable name. Subtract the top-level names to get the members.
     offered = {mention.row for mention in mentions if mention.role is Role.OFFERS}
     at_top = {mention.row for mention in mentions if mention.role is Role.BINDS and not mention.scopes}
     return {version.indexes[row] for row in offered - at_top}

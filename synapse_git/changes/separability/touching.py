@@ -137,6 +137,7 @@ class _Units:
         if not (is_new and index in cut.result.rows and index in cut.whole.rows):
             return False
         anchor = self._anchor(cut.result, index)
+        # A negative row means that the line is at the top level of the file.
         if anchor is None or anchor.row < 0:
             return False
         for neighbour in self._neighbours(block):
@@ -160,6 +161,7 @@ class _Units:
         for rows in (range(row - 1, -1, -1), range(row + 1, len(whole.indexes))):
             indexes = (whole.indexes[near] for near in rows)
             neighbour = next((near for near in indexes if is_significant(cut.lines[near].text)), index)
+            # If the neighbour is an edit of a removed line, the result may have that original instead.
             original = self._originals.get(neighbour, -1)
             if original in cut.result.rows and anchor.fits(self._anchor(whole, neighbour)):
                 nested = self._anchor(cut.result, original)
@@ -182,14 +184,14 @@ class _Units:
             outer = self._sources[id(version)].anchor(anchor.row) or anchor
             anchor = Anchor(outer.row, f"end of {anchor.slot}")
         is_added = bool(self._cut.lines[index].added_by) and index not in self._originals
-        if is_added and (commented := self._commented(version, row)):
+        if is_added and (commented := self._row_below_comment(version, row)):
             anchor = Anchor(commented, "comment")
         if anchor.row < 0:
             return anchor
         target = version.indexes[anchor.row]
         return anchor._replace(row=self._originals.get(target, target))
 
-    def _commented(self, version: CutVersion, row: int) -> int:
+    def _row_below_comment(self, version: CutVersion, row: int) -> int:
         """Return the row of the code directly below a comment, or 0 if the line at ``row`` is no such comment."""
         if not version.source.is_valid:
             return 0

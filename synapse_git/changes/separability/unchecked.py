@@ -25,10 +25,12 @@ def paths(cuts: Sequence[Cut]) -> list[str]:
     """
     code = [cut for cut in cuts if cut.lacks_parser or parsers.family(cut.path)]
     code = [cut for cut in code if not package_managers.is_lock_file(cut.path)]
+    # Compare the words of the added lines first, and then those of the removed lines.
     linked = _linked(code, [cut.whole for cut in code], [cut.base for cut in code])
     linked |= _linked(code, [cut.base for cut in code], [cut.whole for cut in code])
     unchecked = []
     for cut in code:
+        # The result mixes kept and left-out changes, and is not a version that the file has really had.
         is_new_version = cut.is_divided and not cut.is_earlier
         if (is_new_version or cut.path in linked) and not _is_parsed(cut):
             unchecked.append(cut.path)

@@ -21,6 +21,8 @@ from synapse_git.languages.source import Role
 def find_dependencies(cuts: Sequence[Cut]) -> Iterator[Dependency]:
     """Yield dependencies for unused imports in Go, and for uses of a name whose changed import is left out."""
     for cut in cuts:
+        # Skip a file unless it has both kept and left-out changes. Also skip it if the result is a version that the
+        # file has really had.
         if not cut.is_divided or cut.is_earlier:
             continue
         match parsers.language(cut.path):
@@ -46,11 +48,11 @@ def _unused(cut: Cut) -> Iterator[Dependency]:
 
 def _redefined(cut: Cut) -> Iterator[Dependency]:
     """Yield a dependency for new uses of a name that a left-out change imports as something else."""
-    present = _imports(cut.whole)
+    imports_in_whole = _imports(cut.whole)
     for alias, (old, _) in _imports(cut.result).items():
-        if alias not in present:
+        if alias not in imports_in_whole:
             continue
-        new, import_index = present[alias]
+        new, import_index = imports_in_whole[alias]
         # For example, `import datetime` has become `from datetime import datetime`.
         is_other_object = {old.module, new.module} == {b"", old.path}
         has_become_value = _is_type_only(old) and not _is_type_only(new)
@@ -80,6 +82,7 @@ def _shadowed(cut: Cut) -> Iterator[Dependency]:
             if use.role is not Role.USES or index not in added:
                 continue
             rows = {binding.row for binding in use.bindings(mentions)}
+            # Several lines define the name for this use, and the left-out import is the last of them.
             if len(rows) > 1 and max(rows) == row:
                 detail = f"it uses {texts.safe(alias)}, whose new import would be missing"
                 sides = cut.sides([index, cut.whole.indexes[row]])

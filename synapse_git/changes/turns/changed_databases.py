@@ -49,6 +49,8 @@ def changes_by_path(store: Store, entries: Sequence[Stored]) -> dict[str, list[S
     for stored in entries:
         entry = stored.entry
         before = entry.before or Copy()
+        # Skip an entry that only adds a delayed copy of an earlier change (`late`), an undo, a recovery, and any file
+        # that is not a database or a log.
         if entry.late or entry.undone or entry.restored or not (before.database or entry.after.database):
             continue
         path = sqlite_files.main_path(stored.path) or stored.path
@@ -96,7 +98,7 @@ def way_back(store: Store, path: str, changes: Sequence[Stored], start: float) -
     main = copies[0]
     if not main.blob or not store.blobs.is_intact(main.blob):
         return WayBack(0.0)
-    if all(_is_present(store, worktree, name, copy) for name, copy in zip(paths, copies, strict=True)):
+    if all(_is_current(store, worktree, name, copy) for name, copy in zip(paths, copies, strict=True)):
         return None
     # Restore to the time of the outdated copy itself, because a log from a later time would not fit that copy.
     if main.outdated:
@@ -148,6 +150,8 @@ def _copy_at(store: Store, worktree: int, path: str, at: float) -> Copy:
     for stored in store.entries_of(worktree, path):
         entry = stored.entry
         if entry.at > at:
+            # The entries are newest first. A `late` entry changed nothing, so its `after` was already the file's
+            # version.
             following = entry.after if entry.late else entry.before or Copy()
         elif following.blob != entry.after.blob and following.at > at:
             # Making the next copy was postponed, so the change that it shows may have happened before `at`.
@@ -157,13 +161,13 @@ def _copy_at(store: Store, worktree: int, path: str, at: float) -> Copy:
     return following if following.at <= at else Copy()
 
 
-def _is_present(store: Store, worktree: int, path: str, copy: Copy) -> bool:
+def _is_current(store: Store, worktree: int, path: str, copy: Copy) -> bool:
     """Return true if the file currently has the content of ``copy``. An empty file equals a missing file."""
     state = store.file(worktree, path)
-    present = state.copy if state else Copy()
-    if not (copy.size or present.size):
+    current = state.copy if state else Copy()
+    if not (copy.size or current.size):
         return True
-    return _is_exact(present) and present.blob == copy.blob
+    return _is_exact(current) and current.blob == copy.blob
 
 
 def _is_exact(copy: Copy) -> bool:

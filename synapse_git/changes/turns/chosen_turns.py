@@ -67,7 +67,7 @@ class TurnWork(Work):
         super().__init__(work.store, work.worktree, work.tree)
         for number in numbers:
             review.find(work.store, agent, number)
-        self._whole = work
+        self._ordinary_work = work
         self.agent = agent
         self.numbers = numbers
         self._turns = turns.of(work.store, agent)
@@ -87,11 +87,13 @@ class TurnWork(Work):
 
         The lines have the line endings of the worktree.
         """
-        file, entries = self._whole.file(path), self._uncommitted_entries(path)
+        file, entries = self._ordinary_work.file(path), self._uncommitted_entries(path)
         if file is None or not entries:
             return None
         first, writes = self._writes(file, entries)
         lines = None if first is None else self._replayed(file, first, writes)
+        # `stored` is set if Git stores other content than the disk has. The replay used Git's LF, so convert back to
+        # CRLF.
         if lines is not None and file.state.stored:
             return [line._replace(text=line.text.replace(b"\n", b"\r\n")) for line in lines]
         return lines
@@ -102,7 +104,7 @@ class TurnWork(Work):
         Return None if somebody else wrote the file between the turns' writes, has undone or changed what they wrote, or
         owns lines that they brought into the file.
         """
-        recorded = self._whole.file(file.path)
+        recorded = self._ordinary_work.file(file.path)
         if recorded is None or not stat.S_ISREG(file.mode) or file.is_filtered or file.origin:
             return None
         chosen = self._of_turn(min(self.numbers))
@@ -142,20 +144,24 @@ class TurnWork(Work):
 
         Only the record of who wrote each line then shows which of the agent's lines remain.
         """
+        # `victims` are the writers who lost uncommitted changes through an entry.
         if any(stored.entry.undone or stored.entry.victims for stored in entries):
             return True
+        # A doubtful change may be either an agent's or the user's.
         if any(owner.is_doubtful for owner in recorded.owners):
             return True
         for run in recorded.state.ownership.runs or ():
             is_added_and_removed = run.added_by and run.removed_by
+            # `corrects` is set where the user has corrected an agent's lines.
             if run.corrects or is_added_and_removed:
                 return True
         return False
 
     def _relabelled(self, path: str, state: FileState) -> FileState:
+        """Return ``state`` with the agent's changes attributed to its turns."""
         key = (path, state.base, state.copy.blob)
         if key not in self._known:
-            file = self._whole.file(path) if any(map(written_by(self.agent), state.ownership.owners)) else None
+            file = self._ordinary_work.file(path) if any(map(written_by(self.agent), state.ownership.owners)) else None
             self._known[key] = self._by_turn(file) if file else state.ownership
         return replace(state, ownership=self._known[key])
 
@@ -202,6 +208,7 @@ class TurnWork(Work):
         If a writer has changes in the replay but none in the record, somebody has taken them over with `adopt`.
         """
         writers = line_owners.owners(line for line in lines if bool(line.added_by) != bool(line.removed_by))
+        # `FRESH` is the placeholder for the writer of a change that has not been attributed.
         others = writers - self._turns_among(writers) - line_owners.FRESH
         adopted = {writer for writer in others if not any(map(writer.overlaps, file.state.ownership.owners))}
         if not adopted:
@@ -220,7 +227,7 @@ class TurnWork(Work):
         return frozenset(writer for writer in writers if writer in own or turn_number(writer.name))
 
     def _is_renamed(self, deleted: FileWork) -> bool:
-        origins = (file.renamed_from for file in self._whole.files())
+        origins = (file.renamed_from for file in self._ordinary_work.files())
         return any(origin and origin.file.path == deleted.path for origin in origins)
 
     def _uncommitted_entries(self, path: str) -> list[Stored]:
@@ -267,6 +274,8 @@ class TurnWork(Work):
             return blob
 
         now = VersionRef.of_copy(file.path, file.state.copy)
+        # The final step from `now` to `now` is dropped again. It only makes `without_gaps` add a step if the last entry
+        # did not leave the file as it is now.
         changes = versions.without_gaps([*map(versions.change, entries), FileStep(now, now)])[:-1]
         first = load(changes[0].before)
         writes = []
@@ -277,6 +286,8 @@ class TurnWork(Work):
         if first is None:
             return None, writes
         final = load(now) if keeps_moves else None
+        # Drop the writes that were later taken back. If `final` is given, keep a write that cuts lines which are pasted
+        # again.
         return first, file_versions.without_detours(first, writes, final=final)
 
     def _agrees(self, file: FileWork, lines: Sequence[Line], own: Writers) -> bool:
