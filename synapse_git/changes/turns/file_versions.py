@@ -184,6 +184,7 @@ class FileVersions:
 
     def _after(self, stored: Stored) -> VersionRef:
         after = VersionRef.of_copy(stored.path, stored.entry.after)
+        # `clean` means that the file matched HEAD after the change.
         return self.at_head(stored) if stored.entry.clean and after.mode else after
 
     def _by_reflog(self, stored: Stored) -> VersionRef:
@@ -251,6 +252,8 @@ def without_detours(
         # While changes are in the stash, the file only looks as it did before they were made.
         is_stashed = write.moved == "stash" or (is_stashed and write.moved != "pop" and not _is_agent_edit(write))
         earlier_chain = chain_by_content.get(write.result) if write.result and not is_stashed else None
+        # The earlier content's chain is not a prefix of the current chain, so this write would revive writes that were
+        # taken back.
         is_written_again = follows_user and _is_agent_edit(write) and earlier_chain != chain[: len(earlier_chain or ())]
         is_move = earlier_chain is not None and _is_first_half_of_move(chain, write, final)
         if (
@@ -264,6 +267,7 @@ def without_detours(
             chain = earlier_chain
         if write.result and not is_stashed:
             chain_by_content[write.result] = chain
+        # A writer without agents is the user.
         follows_user = not write.writer.agents
     return chain
 
@@ -367,6 +371,7 @@ def since_clean(newest_first: Iterable[Entry]) -> int:
             unmatched_pops += 1
         elif entry.moved == "stash":
             unmatched_pops = max(unmatched_pops - 1, 0)
+        # `is_from_head` means that the file matched HEAD before this change.
         was_from_head = entry.is_from_head
         if was_from_head and not count_at_latest_clean:
             count_at_latest_clean = count

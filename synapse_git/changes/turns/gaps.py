@@ -56,6 +56,7 @@ def find(work: TurnWork, pathspecs: Collection[str]) -> Gaps:
     gaps = Gaps([], [])
     for path, entries in sorted(_entries_by_path(work, pathspecs).items()):
         (newest,) = work.store.latest_entries_of(work.worktree, path, limit=1)
+        # Nothing has changed the file since the selected turns did.
         if newest.id == entries[-1].id:
             continue
         moves = list(search.moves(entries))
@@ -111,6 +112,7 @@ class _Search:
         if not missing and not is_gone:
             return
         for file in self._files:
+            # A destination must be another file that got its content no earlier than the turns' last change.
             if file.path == path or file.state.copy.at < last.at:
                 continue
             if is_gone and not file.base and last.after.blob and file.state.copy.blob == last.after.blob:
@@ -141,6 +143,8 @@ class _Search:
         file = self._work.file(path)
         if file and any(map(self._chosen, file.owners)):
             return False
+        # If HEAD's version has changed since, the changes may be committed. If the last change left the file equal to
+        # HEAD (`clean`), nothing was left to lose.
         if versions.at_head(entries[-1]) != self._committed(path) or entries[-1].entry.clean:
             return False
         return not versions.is_same(versions.change(entries[0]).before, versions.change(entries[-1]).after)

@@ -35,6 +35,7 @@ def unbroken_runs(versions: FileVersions, changes: Sequence[FileStep]) -> list[l
     runs: list[list[FileStep]] = []
     for change in changes:
         is_joined = bool(runs) and versions.is_same(runs[-1][-1].after, change.before)
+        # `moved` is set if Git only moved lines, as in a stash pop.
         if change.moved:
             if is_joined and _has_discard_to_cancel(runs[-1]):
                 runs[-1].append(change)
@@ -54,6 +55,8 @@ def _has_discard_to_cancel(run: Sequence[FileStep]) -> bool:
     for change in run:
         if change.moved:
             open_discards -= 1
+        # `victims` are the writers who lost uncommitted lines through the change. `CLOSED` means that those lines are
+        # back.
         elif change.stored and change.stored.entry.victims and change.stored.status is Status.CLOSED:
             open_discards += 1
     return open_discards > 0

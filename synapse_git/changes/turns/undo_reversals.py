@@ -76,8 +76,10 @@ def with_redos_as_pops(newest_first: Iterable[Entry]) -> Iterator[Entry]:
 def _may_bring_lines_back(entry: Entry) -> bool:
     if entry.kind is EntryKind.EDIT:
         # If an agent writes the lines again, they belong to its new turn, and the undo stands. But a reset to HEAD does
-        # bring back the lines of an undone turn that was committed.
+        # bring back the lines of an undone turn that was committed. After a reset the file matches HEAD (`clean`), and
+        # HEAD's version is unchanged (not `rebased`).
         is_reset = entry.clean and bool(entry.after.mode) and not entry.rebased
+        # A writer without agents is the user.
         return is_reset or not entry.writer.agents
     return entry.kind is EntryKind.RECOVERY
 

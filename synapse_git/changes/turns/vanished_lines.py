@@ -41,12 +41,14 @@ def find(recorder: Recorder, parked: Parked, known_tips: Sequence[str]) -> list[
         if not search.missing:
             return []
     entries = recorder.store.entries_of(recorder.id, parked.path)
+    # Look only at the changes that were recorded after the lines were parked.
     for stored in takewhile(lambda stored: stored.id > parked.after_entry, entries):
         search.missing -= search.explained_by(stored)
     hunks = []
     for hunk in parked.hunks:
         if texts := tuple(text for text in hunk.added if text in search.missing):
             hunks.append(Undone(hunk.owners, texts))
+    # Lines that were recently added to another file have not vanished.
     return OtherFiles(recorder.store, recorder.id).not_copied(parked.path, hunks)
 
 
@@ -97,13 +99,16 @@ class _Search:
         """
         entry = stored.entry
         on_record = set[bytes]()
+        # `status` is empty if the change removed nothing, or if what it removed is back.
         for hunk in (*entry.lost, *entry.stashed) if stored.status else ():
             if any(owner.how != "git" for owner in hunk.owners):
                 on_record.update(hunk.added)
         change = self._versions.change(stored)
         removed = self._found_in(change.before) - self._found_in(change.after)
+        # A writer without agents is the user.
         if not entry.writer.agents:
             return on_record | removed
+        # It was no edit if Git made the change, or if the file matched HEAD afterwards (`clean`).
         if entry.author.how == "git" or entry.clean:
             return on_record
         before = line_matching.split(self._content(change.before))

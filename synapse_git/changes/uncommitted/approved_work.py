@@ -21,6 +21,7 @@ def is_approved(
 
     ``degree`` is how much harm the command would do. The changes of a session that has ended count as the user's.
     """
+    # `PERSON` is the name that stands for the user.
     is_open = writer != PERSON and KnownActors(env).state(writer) is ActorState.OPEN
     holder = agent_names.session_of(writer) if is_open else PERSON
     return pending_calls.has_yes(env, call, consent.about_work(holder, degree, root, paths))

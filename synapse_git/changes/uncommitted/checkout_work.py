@@ -215,7 +215,10 @@ class FileWork:
     def content(self) -> bytes | None:
         """The content as Git would store it. None if the file is deleted or too large, or the history has no copy."""
         copy = self.state.copy
+        # `pending` is set if the copy of the current content is still to be made, or was refused.
         is_readable = copy.blob and not self.state.pending and copy.size <= HISTORY_MAX_FILE_BYTES
+        # `stored` is the id of the content as Git would store it. It is set only if that differs from the content on
+        # disk.
         return self.load(self.state.stored or copy.blob) if is_readable else None
 
     @cached_property
@@ -280,6 +283,7 @@ class FileWork:
     @cached_property
     def _recorded(self) -> Owned:
         ownership = self.state.ownership
+        # `runs` is None unless the file's changes are recorded line by line.
         content = None if ownership.runs is None else self.content
         owned = ownership.with_text(None if content is None else line_matching.split(content))
         if owned.lines is None:
@@ -306,6 +310,7 @@ class FileWork:
         A deleted file belongs only to whoever deleted it, even if others had removed some of its lines before.
         """
         ownership = self.state.ownership
+        # The deletion of the file itself is recorded as the removal of the made-up line `EXISTS`.
         deleters = (hunk.owners for hunk in ownership.removals if EXISTS in hunk.removed)
         return NOBODY.union(*deleters) or ownership.owners
 
@@ -381,6 +386,7 @@ class FileWork:
 
     def part(self, chosen: Chosen, texts: Sequence[bytes]) -> Blob:
         """Build a version from the lines ``texts``. A changed mode is included if the chosen writers changed it."""
+        # `whole` has the owners of the changes that the lines do not describe, such as a new mode.
         whole = self.owned.whole
         mode = self.mode if not whole or any(map(chosen, whole)) else self.earlier_mode
         return Blob(mode, separation.join(json_commas.mended(texts, self.content or b"")))
@@ -413,6 +419,7 @@ class FileWork:
             return NOBODY
         changes = {*separation.writers_in(separation.align(lines, line_matching.split(content)))}
         changes |= {whole} if whole and mode != self.earlier_mode else set()
+        # An empty set of owners stands for a line of unknown origin, which may be by any of the others.
         return NOBODY.union(*(owners or others for owners in changes if not any(map(chosen, owners))))
 
 
@@ -427,7 +434,7 @@ class Work:
         self.store = store
         self.worktree = worktree
         self.tree = tree
-        self._resolvers_by_path: dict[str, Sequence[str]] = {}
+        self._preferred_writers_by_path: dict[str, Sequence[str]] = {}
         self._resolves_doubtful = True
         self.taken_doubts: dict[str, TakenDoubt] = {}
         self.corrected_agents: Chosen | None = None
@@ -470,7 +477,7 @@ class Work:
         This is for paths that a command names explicitly. Without ``with_doubtful``, changes that may be the user's
         stay uncertain.
         """
-        self._resolvers_by_path |= dict.fromkeys(paths, names)
+        self._preferred_writers_by_path |= dict.fromkeys(paths, names)
         self._resolves_doubtful = with_doubtful
 
     def set_viewpoint(self, handed: Viewpoint) -> None:
@@ -549,6 +556,7 @@ class Work:
         """Return true if nobody has written the file since ``state`` was recorded, or if there is no state."""
         if state is None or state.copy.mode == GITLINK:
             return True
+        # The path now opens a file with a different real path, because of a symlink or of letter case.
         if self.tree.is_alias(path):
             return not state.copy.mode
         try:
@@ -613,7 +621,7 @@ class Work:
         return replace(state, ownership=ownership)
 
     def _with_uncertain_resolved(self, path: str, state: FileState) -> FileState:
-        names = self._resolvers_by_path.get(path) or self._resolvers_by_path.get(glob.escape(path))
+        names = self._preferred_writers_by_path.get(path) or self._preferred_writers_by_path.get(glob.escape(path))
         if not names:
             return state
 

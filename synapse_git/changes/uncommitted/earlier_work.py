@@ -58,6 +58,8 @@ class EarlierChange(msgspec.Struct, frozen=True, omit_defaults=True):
         """
         old, new = _checksums(_content(objects, head)), _checksums(_content(objects, staged))
         if not (self.added or self.removed) or old is None or new is None:
+            # Without lines to compare, assume that the change is included if HEAD's version is still the same, and
+            # either both or neither delete the file.
             return self.base == (head.id if head else "") and self.is_deletion == (staged is None)
         adds = any(old[line] < min(new[line], count) for line, count in self.added.items())
         return adds or any(old[line] > max(new[line], count) for line, count in self.removed.items())
@@ -112,6 +114,7 @@ def _is_session_running(path: str) -> bool:
 
 
 def _changes(tree: WorkingTree) -> dict[str, EarlierChange]:
+    # The first result of `scan` has every file that may differ from HEAD.
     head, paths = refs.head(tree.git_dir), sorted(tree.scan()[0])
     contents = _read_files(tree, paths)
     contents |= tree.as_stored(contents)
