@@ -37,6 +37,8 @@ def users(path: str, entry: Imported, result: Sequence[Line], lines: Sequence[Li
     family = parsers.family(path)
     if syntax := _ENABLED_SYNTAX.get((entry.module, entry.path)):
         return [line for line in result if line.added_by and re.search(syntax, line.text)]
+    # `predefined` lists a language's built-in names. It is empty for a language whose wildcard imports are never
+    # included.
     if entry.alias == b"*" and FAMILIES[family].predefined:
         return _lines_with_unknown_names(path, result)
     if family == "Rust" and _may_be_trait(entry, lines):
@@ -62,6 +64,7 @@ def _may_be_trait(entry: Imported, lines: Sequence[Line]) -> bool:
     """
     if entry.alias == b"_":
         return True
+    # `kind` is a modifier of the import statement.
     if entry.kind or not entry.alias[:1].isupper():
         return False
     texts = line_owners.current(lines)

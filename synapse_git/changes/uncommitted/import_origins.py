@@ -120,13 +120,13 @@ def _supplies(file: OtherFile, family: str, entry: Imported, staying: OwnerFilte
     """
     module = _module(entry)
     names = re.findall(r"[\w$]+", entry.path.decode(errors="replace").partition(" as ")[0])
-    if family == "JavaScript":  # it also imports data and pictures
+    if family == "JavaScript":
         # JavaScript also imports data and images, by their names with the extension.
         spellings = {parsers.module_name(file.path), posixpath.basename(file.path)}
         is_named = "/" in module and parsers.module_name(module) in spellings
     elif family == "Java" and entry.alias == b"*" and not entry.kind:
         is_named = posixpath.dirname(file.path).endswith("/".join(names))
-    else:  # a package of Go may have further files
+    else:
         # Go is excluded, because a Go package may have other files that supply the name.
         parts = {*module.split("."), *names}
         is_named = family != "Go" and parsers.family(file.path) == family and parsers.module_name(file.path) in parts
@@ -142,6 +142,7 @@ def _supplies(file: OtherFile, family: str, entry: Imported, staying: OwnerFilte
 
 
 def _defined_or_exported(path: str, texts: Sequence[bytes], names: Sequence[str]) -> set[tuple[str, Role]]:
+    """Return those of ``names`` that the text defines or exports at its top level, each with its role."""
     offered: set[tuple[str, Role]] = set()
     for mention in parsers.mentions(path, b"".join(texts), names):
         if mention.role in (Role.BINDS, Role.EXPORTS) and not mention.scopes:

@@ -73,10 +73,13 @@ def of(work: Work, path: str, first: int, last: int) -> LineWriter:
     """
     file = work.file(path)
     owners = _uncommitted(file, first, last) if file else []
+    # `writers.names` gives '' for the user, so this keeps only agents.
     names = [name for line in owners for name in writers.names(line) if name]
+    # If no agent is named and every line in the range is uncommitted, the user wrote them all.
     if names or (owners and all(owners)):
         return LineWriter(writers.sessions_of(names))
     blamed = git.output(work.tree.root, "blame", "--porcelain", f"-L{first},{last}", "--", path, ok=(0, 128))
+    # `git blame` shows an uncommitted line with an id of only zeros.
     commits = [commit for commit in dict.fromkeys(_BLAMED_COMMIT.findall(blamed)) if commit.strip("0")]
     maker_by_commit = {}
     for commit in commits:

@@ -78,6 +78,8 @@ class LockVersions(NamedTuple):
         writers = {entry.writer for entry in later}
         if not _are_among(others, writers):
             return False  # lines have changed hands, or were undone
+        # An install is a plain edit. It does not come with a new version in HEAD (`rebased`), and reverts nobody's
+        # changes (`lost`).
         if any(entry.kind is not EntryKind.EDIT or entry.rebased or entry.lost for entry in later):
             return False
         # We do not see which commands the user runs. But an install usually changes a manifest too, so that serves as
@@ -94,6 +96,7 @@ class LockVersions(NamedTuple):
         for manifest in {*changed, *package_managers.manifests_beside(path)}:
             own = [line for line in changed.get(manifest, ()) if any(map(chosen, line.added_by))]
             later = [entry for entry in self._entries(manifest) if entry.at > since and not chosen(entry.writer)]
+            # `is_only_deleted` means that a write removed the line and added nothing to the file.
             if any(line.is_only_deleted for line in own) or any(self._alters(entry, own, chosen) for entry in later):
                 return True
         return False
@@ -119,6 +122,7 @@ class LockVersions(NamedTuple):
         The result is empty if the file never matched it.
         """
         for count, entry in enumerate(entries, 1):
+            # The file matched HEAD before this entry. That counts only if HEAD still has the same version.
             if entry.is_from_head:
                 return entries[:count] if entry.at_head == state.base else ()
             if self._before(entry, state) == head:
@@ -130,6 +134,7 @@ class LockVersions(NamedTuple):
         content = self._content(entry.before) if entry.before else b""
         if not content:
             return None
+        # `stored` is set if Git stores other content than the disk has.
         return line_matching.split(content.replace(b"\r\n", b"\n") if state.stored else content)
 
     def _content(self, copy: Copy) -> bytes:

@@ -58,6 +58,7 @@ def _moved_and_removed(lines: Sequence[Line], movers: Writers, other_files: Sequ
         texts = [file[index].text for index in _cut_by(movers, file)]
         if not removed_code.isdisjoint(map(fingerprint, texts)):
             cuts.append(texts)
+    # `first_text` is a line's text before any rename or reformatting by another writer.
     pasted_texts = [lines[index].first_text for index in pasted]
     pairs = equal_blocks.pair_lines(cuts, [pasted_texts], equal_blocks.MIN_LINES_IN_ONE_CHANGE)
     for source, target in pairs.items():

@@ -259,6 +259,8 @@ def joined_files(files: Mapping[str, Sequence[Line]], chosen: Chosen) -> dict[st
     together: list[tuple[str, Writers]] = []
     for path, recorded in files.items():
         lines = separation.as_committed(recorded, lambda _: True)
+        # A rewrite needs no joint commit if it only changes the rewriter's own names in an import, or keeps all earlier
+        # writers' changes to the line.
         extended = {lines[index] for index in import_owners.built_on(lines) | extensions.committable(lines)}
         for span in separation.blocks(lines):
             rewritten = separation.rewritten(lines[span.start : span.stop]) - extended

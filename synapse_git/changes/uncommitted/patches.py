@@ -78,6 +78,7 @@ def patch(
         return b""
     earlier = _by_any(after)
     with _scratch(work.tree) as scratch:
+        # If another writer has renamed a file, the patch shows the changes under its old name.
         places = (file.place_for(chosen) for file in own)
         old = {file.path: file.base for file in places if file.base}
         new = _entries(scratch, own, chosen)
@@ -89,6 +90,7 @@ def patch(
 
 def counts(work: Work, files: Iterable[FileWork], chosen: Chosen, *, after: Sequence[str] = ()) -> Counts:
     """Count the files and lines in the result of `patch`. Raises: CheckoutError."""
+    # If the chosen writers have only deleted others' uncommitted lines in a file, the patch does not contain that file.
     own = [file for file in files if any(map(chosen, file.owners)) and not file.has_only_retractions(chosen)]
     earlier = _by_any(after)
     counted: list[tuple[int, int]] = []
@@ -116,6 +118,8 @@ def _is_created_by(work: Work, file: FileWork, chosen: Chosen) -> bool:
     if not any(map(chosen, file.owners)) or file.original or file.divisible_lines is None:
         return False
     for stored in work.store.latest_entries_of(work.worktree, file.path, _MAX_SEARCHED_ENTRIES):
+        # Find the newest change that began from HEAD's state, in which the file does not exist. A stash pop or a
+        # recovery only brings the file back, and does not create it.
         if stored.entry.is_from_head and not (stored.entry.moved or stored.entry.restored):
             return chosen(stored.entry.writer)
     return False

@@ -27,10 +27,12 @@ def find(lines: Sequence[Line], chosen: Chosen) -> set[TouchUp]:
     by_others: dict[int, list[TouchUp]] = {}
     for index, line in enumerate(lines):
         if line.touch_up and any(map(chosen, line.added_by)):
+            # A line can have several touch-ups. `with_earlier` lists them all.
             by_others[index] = [step for step in line.touch_up.with_earlier() if not any(map(chosen, step.by))]
     found = set()
     for index, touch_ups in by_others.items():
         for touch_up in touch_ups:
+            # The other changes of this touch-up's writer are committed already.
             if touch_up.committed:
                 continue
             if _indents_for_block(lines, index, touch_up) or _wraps_for_new_item(lines, index, touch_up):

@@ -60,6 +60,7 @@ class Viewpoint:
         changes itself.
         """
         holders = self._holders(writer)
+        # `Relation` is ordered from the least to the best protected. A change without holders is the user's.
         strictest = max(map(self.relation_to, holders), default=Relation.PERSONS)
         is_received = holders != writer.agents and agent_names.related(holders[0], self.agent)
         if is_received or (strictest is Relation.OWN and self._is_from_before_run(writer)):
@@ -74,8 +75,10 @@ class Viewpoint:
             return Relation.OWN
         if self.is_open(name):
             return self._relation_to_open(name)
+        # `parent` is whoever a session works for. So this ended session has worked for the acting agent.
         if other and other.parent and other.parent in (me.key, self.agent):
             return Relation.PASSED
+        # An ended session's lines count as the user's, unless that session had ended before the acting agent's began.
         if not self._actors.get(self.agent) or not self._actors.has_preceded(name, me):
             return Relation.PERSONS
         if other and me.has_task_of(other):
@@ -92,6 +95,7 @@ class Viewpoint:
         """Return true if the agent may run `commit`, `undo` or `redo` for ``name`` in the checkout at ``root``."""
         if agent_names.related(name, self.agent):
             return not agent_names.acts_for(name, self.agent)  # a subagent may not act for its session
+        # `places` are the checkouts in which the session was started, and `made` are the worktrees that it has created.
         works_there = os.path.realpath(root) in map(os.path.realpath, (*self._me.places, *self._me.made))
         return works_there and rights.allows(self.relation_to(name), Verb.TAKE)
 
@@ -148,8 +152,9 @@ class Viewpoint:
         if not self.agent or len(marked) != 1 or writer.is_doubtful or writer.how == "git":
             return marked
         earlier = self._actors.get(marked[0])
-        # A session inside a run (its `Actor.holder` is set) is not a pass of a loop. Its lines stay with its run, even
-        # if another run uses the same prompt.
+        # Only an unattended session has a `request`, the digest of its first prompt. A session inside a run (its
+        # `Actor.holder` is set) is not a pass of a loop. Its lines stay with its run, even if another run uses the same
+        # prompt.
         if earlier is None or not earlier.request or earlier.holder or self._me.has_loop_of(earlier):
             return marked
         running = self._actors.running_pass_after(earlier)
@@ -177,7 +182,9 @@ class Viewpoint:
         """
         actors = [self._actors.get(holder) or Actor(holder) for holder in holders]
         if not writer.passed_to:
+            # `awaited_by` has the sessions and the runs that waited for the writer. Keep the runs.
             recorded = [name for name in writer.awaited_by if not agent_names.is_session(name)]
+            # `OVER` is the PID of a session that has ended.
             if recorded or all(actor.pid == OVER for actor in actors):
                 return next((name for name in recorded if name in self._named), "")
         runs = {actor.run_name for actor in actors}

@@ -34,6 +34,7 @@ def added_to(state: FileState, chosen: Chosen, store: Store, newest_first: Itera
         return state.ownership
     for stored in newest_first:
         entry = stored.entry
+        # Stop at the time when the file began to differ from HEAD.
         if entry.at < state.since:
             break
         lost: dict[bytes, Writers] = {}
@@ -42,6 +43,7 @@ def added_to(state: FileState, chosen: Chosen, store: Store, newest_first: Itera
                 lost.update(dict.fromkeys(hunk.added, hunk.owners))
         if lost and entry.before:
             before = store.blobs.get(entry.before.blob) or b""
+            # `stored` is set if Git stores other content than the disk has. `lines` is then in Git's form.
             if state.stored:
                 before = before.replace(b"\r\n", b"\n")
             lines = _with_lost(lines, line_matching.split(before), lost)

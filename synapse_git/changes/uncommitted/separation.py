@@ -99,6 +99,7 @@ def rewritten(block: Sequence[Line]) -> set[Line]:
     adders_below = {line.added_by: NOBODY for line in block if line.added_by and line.removed_by}
     for line, adders_above in reversed(with_adders_above):
         if line.removed_by:
+            # `is_only_deleted` means that the write which removed the line added nothing to the file.
             if not line.added_by or line.is_only_deleted:
                 continue
             if not line_order.overlap(line.removed_by, adders_above | adders_below[line.added_by]):
@@ -143,6 +144,8 @@ def _only_deleted(lines: Sequence[Line]) -> set[int]:
         replaced = rewritten(lines[block.start : block.stop])
         for index in block:
             line = lines[index]
+            # A line with `is_moved` is committed elsewhere, and its adder has only moved it. A commit of the move needs
+            # it.
             if line.added_by and line.removed_by and not line.is_moved and line not in replaced:
                 deleted.add(index)
     # Say Ana renames something in a line of HEAD, and Ben deletes that line. Ana's commit removes HEAD's version of the
@@ -150,6 +153,7 @@ def _only_deleted(lines: Sequence[Line]) -> set[int]:
     for index in line_refactorings.replaced(lines) if deleted else ():
         if lines[index].added_by != lines[index].removed_by:
             deleted.discard(index)
+    # A line is "extended" if it was replaced, but all of its writer's changes are still in the file.
     return deleted and deleted - extensions.extended(lines)
 
 
@@ -233,6 +237,7 @@ def _expand_touch_ups(block: Sequence[Line], strip: OwnerFilter) -> list[Line]:
     at = 0
     while at < len(block):
         line, touch_up = block[at], block[at].touch_up
+        # Keep the line unless it has a touch-up that is being undone. A `committed` touch-up cannot be undone any more.
         if touch_up is None or touch_up.committed or strip(touch_up.by) or line.removed_by:
             result.append(_revert_touch_ups_of_restored(line, strip))
             at += 1

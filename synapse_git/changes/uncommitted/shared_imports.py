@@ -73,17 +73,18 @@ def _share(path: str, lines: Sequence[Line], staying: OwnerFilter, files: OtherF
     if not statements:
         return Shared(lines, {})
     division = _Division(path, lines, statements, staying, files)
-    own = division.reordered({})
-    needed = division.needed(own)
-    result = division.reordered(needed) if needed else own
-    if result == own:
-        return Shared(own, {})
+    with_own_entries = division.reordered({})
+    needed = division.needed(with_own_entries)
+    result = division.reordered(needed) if needed else with_own_entries
+    if result == with_own_entries:
+        return Shared(with_own_entries, {})
     taken = {}
     for changed in statements:
         for entry in needed.get(changed.key, ()):
             if entry in changed.changes:
                 taken[entry.alias.decode(errors="replace")] = changed.changes[entry]
     has_retractions = any(changed.retracted for changed in statements)
+    # These are the import lines that another writer has replaced only to add or remove entries.
     restored = import_owners.built_on(result, with_retractions=True) if has_retractions else set()
     return Shared(_with_blank_lines(result, staying), taken, {result[index] for index in restored})
 
@@ -172,7 +173,7 @@ class _Division:
         result = self._result(lines, offers.keys())
         needed = defaultdict[Hashable, dict[Imported, Writers]](dict)
         for alias, candidates in offers.items():
-            for (changed, entry), uses in self._with_uses(alias, candidates, result):
+            for (changed, entry), uses in self._offers_with_uses(alias, candidates, result):
                 users = next((self._staying(line.added_by) for line in uses if line.added_by), NOBODY)
                 # After a move, a retracted entry may be needed by a line of HEAD, which has no writer. So the entry
                 # goes to whoever first added it.
@@ -190,7 +191,7 @@ class _Division:
         may_be_used = (words(own_text) | retracted) - _NAMELESS
         return _Result(result, own_text, unbound_names.uses(self._path, result, aliases & may_be_used))
 
-    def _with_uses(
+    def _offers_with_uses(
         self, alias: bytes, candidates: Sequence[_Offer], result: _Result
     ) -> Iterator[tuple[_Offer, Sequence[Line]]]:
         """Choose among the ``candidates`` that bind ``alias``, and yield each with the lines that use it."""
@@ -217,6 +218,7 @@ class _Division:
         indent = indentation(changed.statement.text)
         if not indent:
             return False
+        # `changed.lines` is keyed by the indexes of the statement's lines.
         below = (line for line in self._lines[max(changed.lines) :] if line.text.strip())
         block = takewhile(lambda line: line.text.startswith(indent), below)
         return any(line in uses for line in block)
@@ -286,6 +288,7 @@ def _added(changed: ChangedImport) -> list[Imported]:
 
 
 def _are_agents(writers: Writers) -> bool:
+    """Return true unless one of ``writers`` is Git or may be the user."""
     return not any(YOU in writer.candidates or writer.how == "git" for writer in writers)
 
 

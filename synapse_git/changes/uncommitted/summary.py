@@ -66,6 +66,8 @@ def by_writer(store: Store, root: str) -> dict[str, Summary]:
         old_names = {*renamed.values(), *(origin.file.path for origin in edited.values())}
         for file in (file for file in files if file.path not in old_names):
             for name in names_of(file.owners):
+                # Skip a writer who has only deleted others' uncommitted lines, since its patch would not contain this
+                # file.
                 if file.has_only_retractions(written_by(name)):
                     continue
                 if origin := edited.get(file.path):
@@ -81,6 +83,8 @@ def _renamed(files: Sequence[FileWork]) -> dict[str, str]:
     deleted = {(file.base.id, *names_of(file.owners)): file.path for file in files if file.base and not file.mode}
     old_paths = {}
     for file in (file for file in files if not file.base):
+        # Match a deleted and a new file by their blob id and their writers. `stored` is the id as Git would store the
+        # content, if that differs from the copy's.
         if old := deleted.pop((file.state.stored or file.state.copy.blob, *names_of(file.owners)), None):
             old_paths[file.path] = old
     return old_paths

@@ -33,6 +33,7 @@ def uses(path: str, lines: Sequence[Line], names: Collection[bytes]) -> dict[byt
 
 def _is_unbound(family: str, use: Mention, mentions: Sequence[Mention], line: Line) -> bool:
     name = use.name.encode()
+    # `REACHES` is a use as a member, as in `cart.total`. `USES` is a use of the plain name.
     if family == "Java" and use.role is Role.REACHES:
         # Apart from the missing dot, a call of a statically imported method looks like a call of a member.
         return line.text.count(name) > line.text.count(b"." + name) and not use.bindings(mentions)
@@ -40,6 +41,7 @@ def _is_unbound(family: str, use: Mention, mentions: Sequence[Mention], line: Li
         return False
     # In Rust, a local variable `io` does not shadow the module in `io::stdin()`.
     if family == "Rust" and name.islower() and name + b"::" in line.text:
+        # `LOADS` marks the name of an imported module.
         import_rows = {other.row for other in mentions if other.role is Role.LOADS}
         mentions = [other for other in mentions if not other.scopes or other.row in import_rows]
     elif family == "Go":
