@@ -31,6 +31,8 @@ def loses_changes(file: FileWork, target: Blob | None, writers: set[Writer]) -> 
     lines = file.owned.lines
     if lines is None or target is None or not target.mode:
         return bool(writers & file.owners)
+    # Rewrite the history of each import statement so that it passes through its version in `target`. Imports are then
+    # judged name by name.
     lines = list(import_owners.reorder_through(lines, line_matching.split(target.content or b"")))
     before = Counter(map(fingerprint, line_owners.current(lines)))
     after = Counter(map(fingerprint, line_matching.split(target.content or b"")))

@@ -87,7 +87,9 @@ def _offers(work: Work, choice: Choice) -> tuple[Draft, list[file_offers.FileOff
 
 def _left_of_turns(work: Work, choice: Choice, draft: Draft) -> Sequence[KeptChange]:
     """Return the changes of the chosen turns that stay, for the report."""
-    has_uncommitted = draft.steps or draft.obstacles or any(place.why != "committed" for place in draft.left)
+    has_uncommitted = (
+        draft.steps or draft.obstacles or any(kept_change.why != "committed" for kept_change in draft.left)
+    )
     if choice.request.committed or has_uncommitted:
         return draft.left
     # Nothing uncommitted was found. Draft the undo again as with `--committed`, to see whether the files still have
@@ -108,6 +110,8 @@ def _left_of_turns(work: Work, choice: Choice, draft: Draft) -> Sequence[KeptCha
 
 def _is_new_in_head(work: Work, path: str, trail: Trail | None) -> bool:
     """Return true if HEAD has had another version of ``path`` since the turns first wrote the file in this checkout."""
+    # A trail has the path's recorded changes: `own` are those to undo, and `others` are all others since. `at_head` is
+    # the version that HEAD had at the time of a change.
     if trail and any(entry.at_head not in (None, trail.own[0].at_head) for entry in trail.others):
         return True
     in_head = index.file_at(work.tree, refs.head(work.tree.git_dir), path)

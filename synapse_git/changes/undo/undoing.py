@@ -59,7 +59,10 @@ def undo(
     Raises: CheckoutError, UsageError.
     """
     work = Work.of(recorder)
+    # In the paths that the request names, a change that may be by any of several agents counts as the requested
+    # writer's. A change that may be the user's stays uncertain.
     work.take_uncertain([request.writer], request.pathspecs, with_doubtful=False)
+    # If an agent moves its changes to another worktree, the user's corrections of those lines go with them.
     if request.is_move and request.actor:
         work.take_corrections(request.selects)
     with index.locked(work.tree, _LOCK_PATIENCE_S):
@@ -113,6 +116,7 @@ def _outcome_so_far(work: Work, request: UndoRequest, plan: Plan) -> UndoResult:
 
 def _new_ignored(work: Work, plan: Plan) -> list[str]:
     """Return the ignored files that the turns created, unless the plan already restores or reports them."""
+    # `plan.changes` is set if the undo only lists its changes, or is limited to some of them.
     if plan.choice.turns is None or plan.changes:
         return []
     paths = ignored_files.created(work, plan.choice.turns, plan.choice.request.pathspecs)
@@ -122,4 +126,4 @@ def _new_ignored(work: Work, plan: Plan) -> list[str]:
 
 
 def _sorted(left: Sequence[KeptChange]) -> list[KeptChange]:
-    return sorted(left, key=lambda place: (place.path, place.line))
+    return sorted(left, key=lambda kept_change: (kept_change.path, kept_change.line))

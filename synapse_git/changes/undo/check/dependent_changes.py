@@ -57,7 +57,8 @@ class DependencyFinder:
             return []
         cuts = []
         for path, cut in self._draft.cuts.items():
-            # A version from before the undone changes cannot depend on them, whatever names it uses.
+            # A version from before the undone changes cannot depend on them, whatever names it uses. `earlier` has the
+            # files that go back to a version which they once had, with the period in which they had it.
             span = self._draft.earlier.get(path)
             is_older = span is not None and span.start <= self._began
             cuts.append(replace(cut, may_depend=not is_older))
@@ -78,6 +79,7 @@ class DependencyFinder:
             if dependency.path not in dependent_paths
         ]
         for dependency in dependencies:
+            # `DOUBTS` are the reasons of the dependencies that are only suspected.
             if dependency.reason not in DOUBTS or not self._choice.request.ignores_names:
                 conflicts.append(self._conflict(dependency, by_path[dependency.path]))
         return conflicts
@@ -94,6 +96,7 @@ class DependencyFinder:
         Nothing in such a state can depend on the undone changes, so no check is needed.
         """
         draft = self._draft
+        # It is no rewind if only some changes were chosen, or if a file gets a version that it never had.
         if draft.is_narrowed or not self._involved <= draft.earlier.keys():
             return False
         if not draft.earlier:
@@ -168,6 +171,7 @@ class DependencyFinder:
         """Describe a dependency for the report, with its builders and the text of the dependent lines."""
         if dependency.reason == "unverified":
             return KeptChange(dependency.path, "unverified", detail=dependency.detail)
+        # Reverse the relabelling by `hunks.only_at`.
         builders = frozenset(map(hunks.real_writer, dependency.kept))
         # The whole of a new file is one change, so a dependency in it is reported at line 1. The first line that a
         # builder added is more useful.
@@ -175,8 +179,8 @@ class DependencyFinder:
             dependency = dependency._replace(line=_first_line_by(cut, dependency.kept))
         texts = _texts_at(cut, dependency.line)
         if turns := self._choice.turns:
-            # The cut names individual turns only if the file's history was replayed and explains the line. Otherwise
-            # look up the line's writer in the history.
+            # The cut names individual turns only if the file's history was replayed and explains the line. `LATER` is
+            # the placeholder for an unknown writer. In that case, look up the line's writer in the history.
             is_replayed = dependency.path in self._draft.cuts and LATER not in builders
             if texts and not is_replayed:
                 builders |= self._writer_of(turns, dependency.path, texts[0])

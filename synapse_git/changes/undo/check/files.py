@@ -44,6 +44,7 @@ def with_hidden_content(work: Work, draft: Draft) -> Iterator[KeptChange]:
 
     While Git considers a file unchanged, the history makes no copy of it. So nobody knows who wrote its hidden content.
     """
+    # `is_from_git` means that a version was read from Git, and so lacks what a clean filter strips.
     from_git = {part.path for part in draft.parts if part.is_from_git and part.path in draft.steps}
     for path in hidden_content.lossy_paths(work.tree, sorted(from_git)):
         yield KeptChange(path, "filtered", detail=_HIDES)
@@ -106,6 +107,7 @@ def _files_in_the_way(work: Work, path: str, written: Collection[str]) -> Iterat
 def with_returning_markers(work: Work, draft: Draft) -> set[str]:
     """Return the paths that would get more marked conflicts than either HEAD or the file has now."""
     versions = FileVersions(work.store, work.tree)
+    # If a rename is undone, map the name that the file gets back to the name that it has now.
     sources = {step.moves_to: path for path, step in draft.steps.items()}
     paths = set()
     for path, step in draft.steps.items():
@@ -127,6 +129,7 @@ def resolved(work: Work, with_markers: Collection[str]) -> Iterator[KeptChange]:
     """
     staged = index.Index(work.tree, f"{work.tree.git_dir}/index").entries(with_markers)
     for path in sorted(with_markers):
+        # Mode 0 marks an unmerged entry.
         if path not in staged or staged[path].mode:
             yield KeptChange(path, "conflict_markers", detail=_MARKERS)
 

@@ -29,6 +29,7 @@ def obstacles(work: Work, request: UndoRequest, draft: Draft) -> Iterator[KeptCh
     A line that the undo moves back to another file does not count as lost.
     """
     remaining = cache(lambda: _remaining_lines(draft))
+    # These are the others' lines that are deliberately undone with the chosen changes, such as the user's corrections.
     taken_along = {part.path: set(map(bytes.rstrip, part.taken_along)) for part in draft.parts}
     refused = {obstacle.path for obstacle in draft.obstacles}
     for path in sorted(draft.steps.keys() - refused):
@@ -41,6 +42,8 @@ def obstacles(work: Work, request: UndoRequest, draft: Draft) -> Iterator[KeptCh
             # whoever renamed it.
             lines = file.against(file.renamed_from).lines
         if lines and (target := draft.steps[path].target):
+            # Rewrite the history of each import statement so that it passes through its version in `target`. Imports
+            # are then judged name by name.
             lines = list(import_owners.reorder_through(lines, line_matching.split(target.content or b"")))
         present = [line for line in lines or () if not line.removed_by]
         for number, line in enumerate(present, 1):
@@ -87,6 +90,8 @@ def persons_paths(work: Work, request: UndoRequest, steps: Sequence[UndoStep]) -
         if file is None or not file.mode:
             continue
         if file.owned.lines is None:
+            # A step without a target restores HEAD's version. `moves_to` is set if the content lives on under the
+            # file's earlier name.
             loses_all_changes = (step.target is None or step.deletes) and not step.moves_to
             if loses_all_changes and _may_include_user(file.owned.owners):
                 paths.append(step.path)

@@ -69,14 +69,14 @@ def check(work: Work, choice: Choice, draft: Draft) -> Plan:
     for find in (files.unconverted, files.open_databases, files.blocked):
         unwritable = list(find(work, draft))
         obstacles += unwritable
-        draft = draft.without(place.path for place in unwritable)
+        draft = draft.without(kept_change.path for kept_change in unwritable)
     with_markers = files.with_returning_markers(work, draft)
     if not request.force:
         obstacles += _losses(work, choice, draft)
         # Do not bring back the markers of a conflict that has been resolved, unless the file already had them when the
         # turns began.
         resolved = list(files.resolved(work, with_markers - _as_the_turns_found_them(choice, draft)))
-        draft = draft.without(place.path for place in resolved)
+        draft = draft.without(kept_change.path for kept_change in resolved)
         if request.committed:
             obstacles += resolved
         else:
@@ -91,6 +91,7 @@ def check(work: Work, choice: Choice, draft: Draft) -> Plan:
         forced, unparsable, cuts = conflicts, _unparsable(draft), []
     elif not request.lists_changes:
         obstacles += conflicts
+        # If a change that may be the user's blocks the undo, list all such changes in the refusal.
         obstacles += doubts.blocking(obstacles, left)
 
     corrections: list[LineRange] = []
@@ -138,8 +139,8 @@ def _losses(work: Work, choice: Choice, draft: Draft) -> list[KeptChange]:
         named_trails = trails.in_persons_files(work, named_trails)
     losses = list(files.older_than_the_changes(named_trails, draft))
     if choice.turns or draft.is_narrowed:
-        refused = {place.path for place in losses}
-        losses += [place for place in others_lines.obstacles(work, choice.request, draft) if place.path not in refused]
+        refused = {loss.path for loss in losses}
+        losses += [loss for loss in others_lines.obstacles(work, choice.request, draft) if loss.path not in refused]
     return [*losses, *files.with_hidden_content(work, draft)]
 
 
@@ -165,6 +166,8 @@ def _unparsable(draft: Draft) -> list[str]:
 def _trails_to_unstage(choice: Choice, draft: Draft) -> dict[str, Trail]:
     """Return the trails of the paths whose index entries may be undone too."""
     named = choice.named_trails(draft.steps)
+    # If only some changes were chosen, or committed changes are undone, keep only the files that are undone in full and
+    # have none of those changes in HEAD.
     if not (draft.is_narrowed or choice.request.committed):
         return named
     whole = {path for path, step in draft.steps.items() if not (step.is_part or step.is_committed)}

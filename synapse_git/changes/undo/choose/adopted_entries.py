@@ -20,6 +20,7 @@ class AdoptedEntries:
         self._agent = agent
         adoptions = [one for one in activity.read(work.store) if one.action is activity.ActivityKind.ADOPTION]
         self._adoptions = [adoption for adoption in adoptions if adoption.writer == agent]
+        # These adoptions are of changes that either the agent or the user may have made, which have a combined name.
         self._doubtful_adoptions = [adoption for adoption in adoptions if adoption.writer == f"{agent} or {YOU}"]
 
     def was_given_to_agent(self, stored: Stored) -> bool:
@@ -27,6 +28,7 @@ class AdoptedEntries:
         for adoption in sorted(self._doubtful_adoptions, key=lambda adoption: adoption.at):
             if adoption.at < stored.entry.at:
                 continue
+            # An adoption has no full list of paths. It has covered this file if no doubtful owner was left afterwards.
             if not any(owner.is_doubtful for owner in self._owners_at(stored.path, adoption.at)):
                 return adoption.to == self._agent
         return False

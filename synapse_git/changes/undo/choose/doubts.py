@@ -30,6 +30,7 @@ def remaining(work: Work, request: UndoRequest, turns: ChosenTurns | None) -> It
                 yield KeptChange(path, "doubtful", [f"{turns.agent} or {YOU}"], detail=explain_doubt(doubt, person))
         return
     for file in work.files(request.pathspecs):
+        # Find the doubtful changes that may be the requested writer's, and that the undo does not take out.
         owners = [owner for owner in file.owners if request.may_mean(owner) and not request.selects(owner)]
         if owners and (not turns or file.path in doubts_by_path):
             doubt = doubts_by_path.get(file.path) or min(owners).doubt
@@ -41,11 +42,11 @@ def blocking(obstacles: Sequence[KeptChange], staying: Sequence[KeptChange]) -> 
 
     The refusal lists them, to show everything that ``--with-doubtful`` would take out.
     """
-    doubtful = [place for place in staying if place.why == "doubtful"]
+    doubtful = [kept_change for kept_change in staying if kept_change.why == "doubtful"]
     obstacle_writers: set[str] = set()
     for obstacle in obstacles:
         obstacle_writers.update(obstacle.writers)
-    if any(obstacle_writers.intersection(place.writers) for place in doubtful):
+    if any(obstacle_writers.intersection(kept_change.writers) for kept_change in doubtful):
         return doubtful
     return []
 

@@ -32,8 +32,8 @@ def obstacles(work: Work, choice: Choice) -> list[KeptChange]:
         return []
     parts = Counter[str]()
     for path, part in _parts(sizes, changes.keys() - sizes.keys()):
-        is_undone = _reader(work).is_same(changes[path].before, present_version(work, path))
-        if not is_undone:
+        is_already_undone = _reader(work).is_same(changes[path].before, present_version(work, path))
+        if not is_already_undone:
             parts[part] += sizes[path]
     return [KeptChange(part, "too_large", detail=f"{lines:,} changed lines") for part, lines in parts.items()]
 

@@ -37,8 +37,11 @@ class Trail(NamedTuple):
         first = self.own[0]
         if any(entry.kind is EntryKind.UNDO or not entry.after.mode for entry in self.others):
             return False
+        # `at_head` is the version that HEAD had at the time of a change, or '' if it had none.
         if any(entry.at_head != first.at_head for entry in (*self.own, *self.others)):
             return False
+        # `before` is None if the file matched HEAD. A "mount point" is an empty placeholder file that a sandbox
+        # creates.
         if first.before:
             return bool(first.before.mode) and not first.before.is_mount_point
         return bool(first.at_head)
@@ -49,6 +52,7 @@ class Trail(NamedTuple):
         first, last = self.own[0], self.own[-1]
         if self.others or first.at_head != last.at_head:
             return False
+        # The file matched HEAD at first, so it must match HEAD again at the end.
         if first.before is None:
             return last.clean
         return (first.before.mode, first.before.blob) == (last.after.mode, last.after.blob)
@@ -65,6 +69,7 @@ def of_writer(work: Work, agent: str, strip: OwnerFilter) -> dict[str, Trail]:
     own = []
     for stored in work.store.entries_naming(agent, since, math.inf):
         entry = stored.entry
+        # `strip` leaves nobody if this writer's changes are being undone.
         if entry.writer.agents and entry.kind is not EntryKind.UNDO and not strip(frozenset({entry.writer})):
             own.append(stored)
     return _by_path(work, own)

@@ -82,8 +82,11 @@ class ChosenTurns:
             return UNDO
         if self._is_by_agent(stored):
             return self.turn_at(entry.at) or entry.writer
+        # The agent made this change, but it does not count for a turn. Somebody has adopted it, or the request spares
+        # it.
         if turn_review.is_by(self.agent, entry):
             return self._adopted.new_writer(stored) or entry.writer
+        # `author` is the entry's writer, marked as Git if Git only moved lines.
         return entry.author
 
     def undone_by(self, stored: Stored | None) -> Writers:
@@ -157,6 +160,8 @@ class ChosenTurns:
     def _is_by_agent(self, stored: Stored) -> bool:
         """Return true if the undo counts this change as the agent's, in whichever turn it was made."""
         entry = stored.entry
+        # A doubtful change may be either the agent's or the user's. Drop the doubt if the request or an adoption
+        # settles it.
         if entry.writer.is_doubtful and (self._request.with_doubtful or self._adopted.was_given_to_agent(stored)):
             entry = replace(entry, writer=replace(entry.writer, doubt=""))
         is_own = turn_review.is_by(self.agent, entry) or stored.id in self._repairs
@@ -188,6 +193,7 @@ def _repairs(agent: str, entries: Sequence[Stored]) -> set[int]:
         is_return = entry.moved == "pop" and (is_moved_away or (location, entry.after.blob) in replaced)
         if is_return and turn_review.is_by(agent, replace(entry, moved="")):
             repair_ids.add(stored.id)
+        # `victims` are the writers who lost uncommitted changes through this entry.
         elif entry.victims and entry.before and turn_review.is_by(agent, entry):
             replaced.add((location, entry.before.blob))
     return repair_ids

@@ -28,6 +28,8 @@ def reverted(tree: WorkingTree, part: FilePart, turns: Writers) -> Blob | None:
 
     Raises: CheckoutError.
     """
+    # `timeline` has the file's version before the turns, and all writes since. A write has no `result` if its content
+    # was not kept.
     if part.timeline is None or not all(write.result for write in part.timeline.writes):
         return None
     # Collect the versions before and after each run of consecutive writes by the chosen turns.

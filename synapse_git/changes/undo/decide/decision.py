@@ -126,6 +126,7 @@ def _go_back(work: Work, part: FilePart, earlier: EarlierVersion, strip: OwnerFi
 def _take_out_but_imports(work: Work, part: FilePart, lines: Sequence[Line], strip: OwnerFilter) -> Decision:
     """Like `_take_out`, but keep an import that other changes need, or that another writer's commit has included."""
     head = part.in_head.content if part.in_head else None
+    # `part.recorded` is set if the lines come from the recorded owners, and not from a replay.
     if head and not (part.may_be_committed or part.recorded):
         lines = shared_imports.keep_committed(lines, strip, head, frozenset({LATER}))
     shared = shared_imports.share(part.path, lines, strip, cache(work.other_files), is_undo=True)
@@ -152,6 +153,7 @@ def _take_out(work: Work, part: FilePart, lines: Sequence[Line], strip: OwnerFil
         owned = Owned(rest.lines, strip(part.recorded.whole))
         if owned == part.recorded:
             return _stay(part)
+        # A target of None stands for HEAD's version, which is right if no owner is left.
         step = _step(work, part, target if owned.owners else None, lines, _as_recorded(part, owned), raw=False)
     else:
         step = _step(work, part, target, lines, None, raw=True)
@@ -167,6 +169,7 @@ def _take_out(work: Work, part: FilePart, lines: Sequence[Line], strip: OwnerFil
 def _stay(part: FilePart) -> Decision:
     """Return the decision to leave the file as it is, with any conflicts that explain why."""
     is_explained = part.obstacles or part.left or part.shared
+    # `lookalikes` reports that somebody has written lines that look like the chosen ones.
     if part.lookalikes and not is_explained:
         return Decision(part, conflicts=[part.lookalikes])
     return Decision(part, conflicts=part.obstacles)
@@ -179,6 +182,7 @@ def _by_outdated_version(work: Work, part: FilePart, by_lines: Remainder) -> Rem
     copies stay, and where. The earlier version does show that. It is used only if ``by_lines`` differs from it in
     nothing but the order of lines and extra copies of lines. Otherwise the result is None.
     """
+    # `outdated` is set if the file has no later change, but its earlier version has changes that were undone since.
     if part.outdated is None:
         return None
     lines, undone = part.outdated
@@ -209,6 +213,11 @@ def _as_recorded(part: FilePart, owned: Owned) -> Owned:
 def _step(
     work: Work, part: FilePart, target: Blob | None, lines: Sequence[Line] | None, owned: Owned | None, *, raw: bool
 ) -> UndoStep:
+    """Return the step that gives the file the version ``target``, or HEAD's version if that is None.
+
+    ``owned`` has the owners after the undo, if they are known. ``raw`` means that ``target`` is in the form that the
+    worktree has, and not in the form that Git stores.
+    """
     path = part.path if target == MISSING else part.paths.result
     if part.recorded:
         # Use the recorded lines rather than ``lines``. For a deleted file they are None.

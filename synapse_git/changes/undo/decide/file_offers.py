@@ -40,6 +40,8 @@ def of(work: Work, draft: Draft, strip: OwnerFilter, writers: Writers) -> Iterat
     present = {path: steps.present_version(work, path) for path in sorted(draft.steps)}
     versions.check_out(present.values())
     digest_of_files = _digest(present)
+    # If a rename is undone, `moves_to` is the name that the file gets back. That name gets no offers of its own, unless
+    # a file has it now.
     old_names = {step.moves_to for step in draft.steps.values()}
     for path, step in sorted(draft.steps.items()):
         if path not in old_names or present[path].mode:
@@ -90,11 +92,12 @@ class FileOffers:
         self._strip = strip
         self._file = work.file(step.path)
         self._paths = Paths(self.path, self.path, self.path)
-        self._state = state
+        self._digest_of_files = state
         version = steps.present_version(work, self.path)
         # If a rename is undone, the step for the old name writes the content.
         self._content_step = draft.steps.get(step.moves_to, step)
         self._now = versions.load(version) or Blob(version.mode, None)
+        # Unless a step is `raw`, its target is in the form that Git stores. Compare it with the file in that form.
         if self._file and not self._content_step.raw:
             self._now = Blob(self._file.mode, self._file.content)
         self._target = _target(work, self._content_step)
@@ -212,7 +215,7 @@ class FileOffers:
     def _offer(
         self, whole: str, first: int = 0, last: int = 0, diff: tuple[str, ...] = (), added: tuple[int, ...] = ()
     ) -> Offer:
-        identity = _digest((self._state, self.path, whole, first, last, diff))
+        identity = _digest((self._digest_of_files, self.path, whole, first, last, diff))
         return Offer(identity, self.path, whole, first, last, diff, added=added)
 
 

@@ -38,6 +38,7 @@ def _overwritten(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) ->
         previous = work.store.entry_before(stored) if path in created else None
         if not (entry.before and entry.before.mode) or (previous and previous.id == created[path]):
             created[path] = stored.id
+        # A disposable content was generated, or was a sandbox's placeholder.
         elif not entry.is_disposable:
             first_ids.setdefault(path, stored.id)
     return {path: work.store.entries_from(work.worktree, path, first_ids[path]) for path in sorted(first_ids)}
@@ -51,6 +52,7 @@ def created(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) -> set[
             first_entries.setdefault(stored.path, stored.entry)
     paths = set()
     for path, entry in first_entries.items():
+        # A `late` entry only adds the delayed copy of an earlier change. `base` is set if HEAD had the file.
         is_new = not (entry.late or entry.base or (entry.before and entry.before.mode))
         if is_new and entry.writer.may_be(chosen.agent) and not entry.is_disposable:
             state = work.store.file(work.worktree, path)
@@ -91,7 +93,7 @@ def added_to(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], draft:
         else:
             detail = "the turn destroyed this ignored file, and the history has no copy of its last content"
             left.append(KeptChange(path, "failed", detail=detail))
-    handled = {*steps, *(place.path for place in left)}
+    handled = {*steps, *(kept_change.path for kept_change in left)}
     updated = _with_databases(work, chosen, pathspecs, updated, handled)
     return replace(draft, steps=steps, earlier=spans, left=left, ignored=updated)
 

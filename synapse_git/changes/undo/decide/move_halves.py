@@ -30,6 +30,7 @@ class MoveHalves:
                     removed.append(before[old_rows.start : old_rows.stop])
                     added.append(after[new_rows.start : new_rows.stop])
         pairs = equal_blocks.pair_lines(removed, added)
+        # `run` is an index into `removed` or `added`, and so into `offers` too.
         for cut, paste in {(source.run, target.run) for source, target in pairs.items()}:
             move = self._move_of(offers[cut]) | self._move_of(offers[paste])
             self._moves.update(dict.fromkeys(move, move))

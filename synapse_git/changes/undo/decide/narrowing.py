@@ -43,7 +43,7 @@ def narrowed(files: Sequence[FileOffers], request: UndoRequest, draft: Draft, un
     parts = _parts_by_id(files, moves, request.changes)
     in_new_files = _parts_of_new_files(files, moves, request.lines) if request.lists_changes else {}
     parts |= {part.id: part for part in in_new_files.values()}
-    draft = replace(draft, left=[place for place in draft.left if place.path not in unnamed])
+    draft = replace(draft, left=[kept_change for kept_change in draft.left if kept_change.path not in unnamed])
     if request.changes:
         wanted = moves.complete(_by_id(files, set(request.changes) - parts.keys()))
         chosen = _by_path(files, wanted, parts.values())
@@ -73,7 +73,7 @@ def _without_unchosen_obstacles(draft: Draft, chosen: _Chosen) -> Draft:
     return replace(
         draft,
         is_narrowed=bool(draft.obstacles or draft.left),
-        obstacles=[place for place in draft.obstacles if chosen.get(place.path)],
+        obstacles=[obstacle for obstacle in draft.obstacles if chosen.get(obstacle.path)],
         cuts={path: cut for path, cut in draft.cuts.items() if path in draft.steps},
         # The changes that stay were already reported when the offers were listed.
         left=(),
@@ -157,16 +157,16 @@ def _with_missed_ranges(files: Sequence[FileOffers], ranges: Sequence[LineRange]
     offers_by_path = {file.path: file.offers for file in files}
     for lines in ranges:
         offers = offers_by_path.get(lines.path, [])
-        is_refused = any(place.path == lines.path for place in obstacles)
+        is_refused = any(report.path == lines.path for report in obstacles)
         if is_refused or any(map(lines.chooses, offers)):
             continue
-        reasons = [place for place in draft.left if place.path == lines.path]
+        reasons = [report for report in draft.left if report.path == lines.path]
         if offers or not reasons:
             reasons.append(KeptChange(lines.path, "no_change", line=lines.first, detail=_explain_miss(offers)))
         obstacles += reasons
     # In the files that have a range, the user did not ask about other changes. So do not report that those stay.
     paths = {lines.path for lines in ranges}
-    return replace(draft, obstacles=obstacles, left=[place for place in draft.left if place.path not in paths])
+    return replace(draft, obstacles=obstacles, left=[report for report in draft.left if report.path not in paths])
 
 
 def _explain_miss(offers: Sequence[Offer]) -> str:

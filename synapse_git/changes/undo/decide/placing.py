@@ -43,6 +43,7 @@ def draft(work: Work, versions: FileVersions, decisions: Sequence[Decision]) -> 
         if shared:
             left.append(shared)
         left += part.left
+        # A relabelling step keeps a file's content, and only removes the undone writer from its owners.
         for relabel in part.relabels:
             steps[relabel.path] = relabel
         if cut:
@@ -62,6 +63,8 @@ def draft(work: Work, versions: FileVersions, decisions: Sequence[Decision]) -> 
     earlier = {}
     for path, route in sorted((leaving | arriving).items()):
         step = _step_at(work, path, route, leaving.get(path))
+        # Skip a step that would change nothing. Only a `raw` target has the worktree's form, and can be compared with
+        # the file.
         if not step.raw or step.target != versions.load(present[path]):
             steps[path] = step
         if route.span:
