@@ -64,18 +64,24 @@ from synapse_hub.shell.model.effects import (
 def step_of(command: ShellCommand) -> Step:
     """Return a step with the effects that ``command`` would have, judging only by its words."""
     files = tuple(_on_files(command))
+    # The command is one of synapse-git's own.
     if called := own_call(command):
         step = own_step(*called)
     elif command.program == "git":
         step = git_step(command)
-    elif of_forge := forge_step(command):
-        step = of_forge
+    elif forge_cli_step := forge_step(command):
+        step = forge_cli_step
     else:
+        # ``files`` has the known changes. If the program may write other files too, its effect is unknown.
         unknown = () if writes_besides(command) == "nothing" else (Unknown(),)
         signals = (Signals(command.program, tuple(command.words[1:])),) if command.program in SIGNALLERS else ()
         step = Step(command.program or "this redirection", command.directory, (*signals, *unknown))
+    # The command applies a patch that an earlier command prints. That may discard changes, as in `git diff | git apply
+    # -R`.
     if command.applies and (applied := reversed_patches.application(command)):
         step = replace(step, directory=applied.directory, effects=(*reversed_patches.effects(command), *step.effects))
+    # The command runs in a worktree that `synapse-git new` has yet to create. Look up its effects on shared state in
+    # the checkout from which that worktree is made.
     if command.made_from and not command.existing(step.directory):
         step = new_worktrees.seen_from_original(step, command)
     return replace(step, effects=(*files, *step.effects), order=command.order)

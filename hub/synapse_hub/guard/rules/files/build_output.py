@@ -27,28 +27,28 @@ def is_all(paths: Collection[str]) -> bool:
     Return false if Git cannot confirm that in time.
     """
     # With a trailing slash, `rm` follows a link. So both the link and its target count.
-    places = {os.path.realpath(path) for path in paths}
+    real_paths = {os.path.realpath(path) for path in paths}
     for link in filter(os.path.islink, map(os.path.normpath, paths)):
-        places.add(os.path.join(os.path.realpath(os.path.dirname(link)), os.path.basename(link)))
-    rules_at, is_left_out = cache(RecordingRules.read), cache(_is_left_out)
+        real_paths.add(os.path.join(os.path.realpath(os.path.dirname(link)), os.path.basename(link)))
+    rules_at, is_fully_ignored = cache(RecordingRules.read), cache(_is_fully_ignored)
     try:
         with git.deadline(_DEADLINE_S):
-            for place in places:
-                root = layout.guarded_root(os.path.dirname(place))
+            for real_path in real_paths:
+                root = layout.guarded_root(os.path.dirname(real_path))
                 if not root:
                     return False
-                names = repo_paths.upwards(os.path.relpath(place, root))
+                names = repo_paths.upwards(os.path.relpath(real_path, root))
                 directories = [name for name in names if name and rules_at(root).looks_rebuildable(root, name)]
-                if not any(is_left_out(root, directory) for directory in reversed(directories)):
+                if not any(is_fully_ignored(root, directory) for directory in reversed(directories)):
                     return False
-                if _may_hold_repository(place, root):
+                if _may_hold_repository(real_path, root):
                     return False
     except (SynapseError, OSError):
         return False
     return True
 
 
-def _is_left_out(root: str, directory: str) -> bool:
+def _is_fully_ignored(root: str, directory: str) -> bool:
     """Return true if Git ignores the directory and everything in it. Raises: CheckoutError."""
     full = f"{root}/{directory}"
     if os.path.islink(full) or not os.path.isdir(full):

@@ -80,7 +80,11 @@ def agent_hooks(here: Checkout, removed: Sequence[str]) -> Iterator[Fact]:
 
 
 def operation(ctx: CheckContext, here: Checkout, *, gives_up: bool = False) -> Iterator[Operation]:
-    """Yield the rebase or bisection that is in progress in ``here``, if there is one."""
+    """Yield the rebase or bisection that is in progress in ``here``, if there is one.
+
+    ``gives_up`` means that the command abandons the operation. Only then can a rebase count as untouched, which means
+    that it is still waiting at its first conflict.
+    """
     if key := rebase_key(here.git_dir):
         onto = operations.rebase_base(here.git_dir)
         kind = "rebase" if onto else "bisection"
@@ -95,6 +99,7 @@ def open_merge(ctx: CheckContext, here: Checkout) -> Iterator[Operation]:
     """
     for key, name in open_merges(here.git_dir).items():
         if not _ends_earlier(ctx, here, name):
+            # The maker of any operation in progress is stored under the kind "rebase".
             yield Operation(name, ctx.maker(here, "rebase", key))
 
 
@@ -115,6 +120,7 @@ def pruned(ctx: CheckContext, here: Checkout, effect: PrunesWorktrees) -> Iterat
     Such a worktree has been moved to another path, or may exist where this process cannot see it.
     """
     for worktree in unseen_worktrees.of(here.common_dir):
+        # An empty `effect.root` means that the command prunes all missing worktrees.
         if worktree.is_locked or effect.root not in ("", os.path.realpath(worktree.recorded)):
             continue
         if worktree.found_at or _may_be_on_other_side(ctx, here, worktree):
@@ -144,6 +150,7 @@ def _in_git_dir(ctx: CheckContext, here: Checkout, path: str, names: Sequence[st
     elif names[0] == "modules":
         if _has_submodule_in(ctx, here, path):
             yield Damage(path, "git dir")
+    # The path holds the state of a rebase or a bisection.
     elif operations.holds_state(names[0]):
         yield from operation(ctx, here)
     elif names[0] == "hooks":

@@ -19,7 +19,7 @@ from synapse_hub.shell.model.command import joined
 from synapse_hub.shell.model.effects import Cleans, Discards, Effect, Removes, Stages, Step, Writes
 
 # Maps each file's present path to all the paths that will have its content.
-_Places = dict[str, set[str]]
+_CopiesByFile = dict[str, set[str]]
 
 
 def deleted_later(ctx: CheckContext, move: Removes, files: Iterable[str]) -> set[str]:
@@ -27,20 +27,21 @@ def deleted_later(ctx: CheckContext, move: Removes, files: Iterable[str]) -> set
     later = ctx.later_steps()
     if not move.moved_to or not later:
         return set()
-    places = {file: {file} for file in files}
-    _follow(places, ctx.current, move)
+    copies_by_file = {file: {file} for file in files}
+    _follow(copies_by_file, ctx.current, move)
     is_staged = ctx.current.name == "git mv"
     for step in later:
         for effect in step.effects:
             is_staged |= isinstance(effect, Stages) and _may_stage(step, effect, unlinked(move.new_names))
             if isinstance(effect, Cleans) and not is_staged:
-                _delete(places, [*_cleaned(step, effect, unlinked(move.new_names))])
-            _follow(places, step, effect)
-    return {file for file, copies in places.items() if not copies}
+                _delete(copies_by_file, [*_cleaned(step, effect, unlinked(move.new_names))])
+            _follow(copies_by_file, step, effect)
+    return {file for file, copies in copies_by_file.items() if not copies}
 
 
 def _may_stage(step: Step, stages: Stages, new_names: Sequence[str]) -> bool:
     """Return true if the step may stage one of the untracked ``new_names``. ``git clean`` spares a staged file."""
+    # Without pathspecs, the command does not show what it stages.
     if not stages.pathspecs:
         return True
     for spec in stages.pathspecs if stages.new_files else ():
@@ -52,26 +53,26 @@ def _may_stage(step: Step, stages: Stages, new_names: Sequence[str]) -> bool:
     return False
 
 
-def _follow(places: _Places, step: Step, effect: Effect) -> None:
-    """Update ``places`` for one effect that moves, copies, overwrites or deletes files."""
+def _follow(copies_by_file: _CopiesByFile, step: Step, effect: Effect) -> None:
+    """Update ``copies_by_file`` for one effect that moves, copies, overwrites or deletes files."""
     match effect:
         case Removes(paths, moved_to=""):
-            _delete(places, paths)
+            _delete(copies_by_file, paths)
         case Removes(paths):
             for old, new in zip(paths, _new_names(step, effect), strict=False):
-                _copy(places, old, new)
-                _delete(places, [old])
+                _copy(copies_by_file, old, new)
+                _delete(copies_by_file, [old])
         case Discards(specs, revision="") if step.directory:  # git rm
-            _delete(places, [joined(step.directory, spec) for spec in specs if spec])
+            _delete(copies_by_file, [joined(step.directory, spec) for spec in specs if spec])
         case Writes(path, in_place, source):
             (target,) = unlinked([path])
             if not in_place:
-                for copies in places.values():
+                for copies in copies_by_file.values():
                     copies.discard(target)
-            elif places.get(target):  # the file is restored from its copy, as by `sed … a.bak >a`
-                places[target].add(target)
+            elif copies_by_file.get(target):  # the file is restored from its copy, as by `sed … a.bak >a`
+                copies_by_file[target].add(target)
             if source:
-                _copy(places, source, path)
+                _copy(copies_by_file, source, path)
         case _:
             pass
 
@@ -82,35 +83,35 @@ def _new_names(step: Step, move: Removes) -> Sequence[str]:
     return move.new_names
 
 
-def _copy(places: _Places, source: str, target: str) -> None:
+def _copy(copies_by_file: _CopiesByFile, source: str, target: str) -> None:
     source, target = unlinked([source, target])
-    for copies in places.values():
-        for place in [*copies]:
-            if matched := _match(source, place):
+    for copies in copies_by_file.values():
+        for copy_path in [*copies]:
+            if matched := _match(source, copy_path):
                 keeps_name = matched != source  # a wildcard's matches are copied into a directory
                 new = joined(os.path.dirname(target), os.path.basename(matched)) if keeps_name else target
-                copies.add(new + place.removeprefix(matched))
+                copies.add(new + copy_path.removeprefix(matched))
 
 
-def _delete(places: _Places, paths: Sequence[str]) -> None:
+def _delete(copies_by_file: _CopiesByFile, paths: Sequence[str]) -> None:
     for path in unlinked(paths):
-        for copies in places.values():
-            copies -= {place for place in copies if _match(path, place)}
+        for copies in copies_by_file.values():
+            copies -= {copy_path for copy_path in copies if _match(path, copy_path)}
 
 
-def _match(operand: str, place: str) -> str:
-    """Return the path that ``operand`` matches, if that is ``place`` or a directory above it. Otherwise return ''.
+def _match(operand: str, path: str) -> str:
+    """Return the path that ``operand`` matches, if that is ``path`` or a directory above it. Otherwise return ''.
 
     ``operand`` may contain a wildcard. One below a new name is still unexpanded, since nothing matches it yet.
 
     >>> _match("/repo/old/*", "/repo/old/src/a.py")
     '/repo/old/src'
     """
-    if repo_paths.covers(operand, place):
+    if repo_paths.covers(operand, path):
         return operand
     if not glob.has_magic(operand):
         return ""
-    above = "/".join(place.split("/")[: operand.count("/") + 1])
+    above = "/".join(path.split("/")[: operand.count("/") + 1])
     return above if fnmatchcase(above, operand) else ""
 
 

@@ -47,6 +47,7 @@ def removed(ctx: CheckContext, effect: Removes) -> Iterator[RemovedRepositories 
     starts = [*filter(_is_git_dir, dict.fromkeys(emptied)), *folders]
     git_dirs = _git_dirs([path for path in starts if not selection.is_dependency(path)])
     memory = ctx.sessions.memory
+    # A repository counts as the agent's own if it was created while the agent's session was running a command.
     foreign = (git_dir for git_dir in git_dirs if not memory.ran_command_at(ctx.agent, _made_at(git_dir)))
     if roots := tuple(dict.fromkeys(git_dir.removesuffix("/.git") for git_dir in foreign)):
         yield RemovedRepositories(roots)

@@ -58,9 +58,11 @@ class _FileSearch:
         self._began = session.began if session and session.began else time.time()
         self._ctx = ctx
         self._home = home
-        self._selected = selected
-        self._names = selection.Patterns.of(_DISPOSABLE)
-        self._places = {os.path.realpath(os.environ[name]) for name in _DISPOSABLE_VARIABLES if os.environ.get(name)}
+        self._recording_rules = selected
+        self._disposable_patterns = selection.Patterns.of(_DISPOSABLE)
+        self._disposable_paths = {
+            os.path.realpath(os.environ[name]) for name in _DISPOSABLE_VARIABLES if os.environ.get(name)
+        }
         self._deadline = time.monotonic() + _MAX_SEARCH_S * deadlines.FACTOR
 
     def may_hold_older_file(self, folder: str) -> bool:
@@ -80,9 +82,13 @@ class _FileSearch:
         if not directory.startswith(f"{self._home}/"):  # the home itself may lie in a temporary directory
             return False
         relative = directory.removeprefix(f"{self._home}/")
-        if directory in self._places or self._names.match(relative) or selection.is_dependency(relative):
+        if (
+            directory in self._disposable_paths
+            or self._disposable_patterns.match(relative)
+            or selection.is_dependency(relative)
+        ):
             return True
-        return self._selected.looks_rebuildable(self._home, relative)
+        return self._recording_rules.looks_rebuildable(self._home, relative)
 
     def _is_older_file(self, entry: os.DirEntry[str]) -> bool:
         if not entry.is_file(follow_symlinks=False) or selection.is_compiled(entry.name):

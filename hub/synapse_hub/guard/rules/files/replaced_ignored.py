@@ -35,11 +35,13 @@ def losses(ctx: CheckContext, step: Step, stash_entries: incoming_files.StashLoo
     for path, state in ignored.items():
         path_and_parents = set(repo_paths.upwards(path))
         is_in_the_way = path in new_folders or not added.isdisjoint(path_and_parents)
+        # A mode of 0 means that the file is already deleted.
         if is_in_the_way and state.copy.mode and already_removed.isdisjoint(path_and_parents):
             states[path] = state
     if states:
         removal = Removes(tuple(f"{here.root}/{path}" for path in states), by_name=False)
         files = file_lookups.with_owners(ctx, here, states)
+        # A state is `pending` if the edit history has no copy of the content.
         is_uncopied = any(states[file.path].pending for file in files if file.owners)
         yield Loss(removal, ctx.place(here), files, uncopied=is_uncopied, is_replaced=True)
 

@@ -31,6 +31,8 @@ def narrowed(ctx: CheckContext, here: Checkout, effect: Writes, file: File, stat
         for earlier_effect in step.effects
         if isinstance(earlier_effect, Writes)
     )
+    # Lines cannot be compared if Git would store other content than is on disk (`stored`), or if some change belongs to
+    # the file as a whole (`whole`).
     if not effect.source or effect.source in written_earlier or state.stored or state.ownership.whole:
         return file
     recorder = ctx.work.checkout(here).recorder
@@ -50,9 +52,9 @@ def _writers_undone(lines: Sequence[Line], texts: Sequence[bytes]) -> Writers:
 
     That is so if ``texts`` lacks or alters a line that the writer added, or restores a line that the writer removed.
     """
-    live = [line for line in lines if not line.removed_by]
+    present_lines = [line for line in lines if not line.removed_by]
     hunks = line_matching.hunks(line_owners.current(lines), texts)
-    gone = [line for hunk in hunks for line in live[hunk.start : hunk.end]]
+    gone = [line for hunk in hunks for line in present_lines[hunk.start : hunk.end]]
     new = {text for hunk in hunks for text in hunk.new}
     return NOBODY.union(*(line.added_by for line in gone), *(line.removed_by for line in lines if line.text in new))
 

@@ -33,6 +33,7 @@ def persons_files(ctx: CheckContext, here: Checkout) -> set[str] | None:
 
 def disturbed_by_switch(ctx: CheckContext, here: Checkout, switch: MovesHead, edited: Sequence[str]) -> tuple[str, ...]:
     """Return the files because of which a switch needs the user's approval. ``edited`` have the user's edits."""
+    # These files have changes that may be the agent's, the user's or another agent's.
     doubtful = ctx.files_of(here, Relation.DOUBTFUL)
     if not edited and not doubtful:
         return ()
@@ -56,6 +57,7 @@ def _are_carried(ctx: CheckContext, here: Checkout, switch: MovesHead, edited: C
     fragile.update(path for path in edited if not ctx.unfinished(here)[path].copy.mode)
     if not fragile:
         return True
+    # After the switch, the files come from the revision `files.start`, with the revisions `files.merged` merged in.
     files = ctx.expected_refs(here, ctx.current).files
     if files.merged or not git.commit_id(here.root, files.start):
         return False
@@ -103,6 +105,7 @@ def _steps_until_pop(ctx: CheckContext, here: Checkout) -> tuple[list[Step], Tak
     """
     between: list[Step] = []
     for step in ctx.later_steps():
+        # A Git command in an unknown directory may act on this checkout, so nothing after it can be predicted.
         if step.is_git and step.effects and not step.directory:
             break
         if not step.name.startswith("git stash") or not step.effects:

@@ -60,6 +60,7 @@ def left_behind(ctx: CheckContext, here: Checkout, target: str = "") -> Iterator
         return
     commits = dropped_commits.listed(here.root, *made, ancestors=False)
     holders = [*ctx.refs(here).holders(), *filter(None, [target])]
+    # A detached HEAD has no branch whose reflog could show the commits' originals, so the branch is ''.
     owners = commit_owners.of_dropped(ctx, here, "", commits, holders)
     makers = {commit: named_commits.best_protected(candidates) for commit, candidates in owners.items()}
     authors = frozenset(makers.values())
