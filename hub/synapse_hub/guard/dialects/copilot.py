@@ -62,6 +62,7 @@ class Copilot(Dialect):
     silent_at_new_chat = True
 
     def variant_for(self, installed_for: Dialect, payload: Mapping[str, Any]) -> Dialect | None:
+        """Return `CopilotLikeClaude` if Copilot has sent the payload in Claude Code's format, or else None."""
         if not isinstance(installed_for, Claude | Copilot) or "cursor_version" in payload:
             return None
         # Claude Code itself sends no timestamp. Other programs that send a timestamp are recognised elsewhere, by
@@ -83,6 +84,7 @@ class Copilot(Dialect):
         can_ask_user = event == "preToolUse" and "toolName" in payload
         parsed = self.with_session(parsed, payload, event)._replace(prompts=can_ask_user)
         if parsed.moment is Moment.END:
+            # After "complete", Copilot waits for its background commands, and then goes on with the session.
             parsed = parsed._replace(awaits_jobs=payload.get("reason") == "complete")
         if parsed.prompt.startswith(_NOTIFICATION_PREFIX):
             parsed = parsed._replace(prompt="")

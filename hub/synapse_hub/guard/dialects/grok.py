@@ -65,12 +65,15 @@ class Grok(ClaudeShaped):
             parsed = parsed._replace(prompt="")
         # A subagent has a separate session, and its payloads do not name the parent session.
         if payload.get("subagentType"):
+            # `is_in_copy` means that Grok Build has made a worktree for the subagent, with copies of the uncommitted
+            # files.
             is_in_copy = f"subagent-{parsed.session}" in parsed.directory.split("/")
             return parsed._replace(session="", subagent=parsed.session, is_in_copy=is_in_copy)
         asks = payload.get("permission_mode") in _ASKING_MODES
         return parsed._replace(prompts=asks and parsed.moment is Moment.BEFORE)
 
     def with_tool(self, found: AgentEvent, tool: str, given: Mapping[str, Any]) -> AgentEvent:
+        # A name with "__" is taken for an MCP tool. The base class recognises those by the prefix "mcp".
         found = super().with_tool(found, f"mcp__{tool}" if "__" in tool else tool, given)
         match given.get("edits"):
             case [{"op": "write"}]:  # `hashline_edit` replaces the whole file

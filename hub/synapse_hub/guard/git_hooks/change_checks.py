@@ -76,12 +76,15 @@ class ChangeChecks:
         """Collect the objections to a commit. `Staged` explains ``root``, ``options`` and ``reverted``."""
         env = proposed_change.index_env(hook, here)
         change = proposed_change.of_commit(hook, author, here, env)
+        # "Strays" are linked worktrees and symlinks that an agent's commit adds by accident.
         if strays := stray_check.find(hook, change, env):
             return Inspection(change, [Finding("this commit", strays)])
         staged = Staged(env["GIT_INDEX_FILE"], root, options=options, reverted=reverted)
         if not self._guard.sessions.has_tool_hooks(author):
             return self.inspect(hook, change, staged)
         lines = StagedLines(self._guard.context(change.author, change.here), change, env)
+        # Count the holders of automatic claims as owners of the staged work, and ignore those claims. The user can then
+        # approve the commit.
         work, exempt_paths = lines.with_holds()
         staged = staged._replace(work=work, exempt_paths=exempt_paths, kept_out=line_owner_check.kept_out(work))
         inspection = self.inspect(hook, change, staged)
@@ -160,6 +163,8 @@ class ChangeChecks:
         if self._overridden.get(process, set()).issuperset(paths):
             return ()
         verdict = self._claims.check(change, staged.exempt_paths)
+        # `kept_out` has the files with others' changes that the author is not free to commit. `reverted` has changes
+        # that a reset has just brought in, and that this commit would revert.
         if verdict.problem or staged.kept_out or staged.reverted:
             self._log.override(change, overrides.reason(hook.env))
             self._overridden.setdefault(process, set()).update(paths)
@@ -187,5 +192,5 @@ class ChangeChecks:
         if not items:
             return []
         operation = git_operation.under_way(here.git_dir, hook.name, hook.pid)
-        ways = (f"Abort the {operation.name} first:  {operation.way_out}",) if operation.way_out else ()
-        return [Finding("", Question(item, ways)) for item in items]
+        remedies = (f"Abort the {operation.name} first:  {operation.way_out}",) if operation.way_out else ()
+        return [Finding("", Question(item, remedies)) for item in items]

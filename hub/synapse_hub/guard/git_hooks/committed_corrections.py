@@ -58,6 +58,8 @@ def _staged_lines(work: Work, file: FileWork | None, blob: str) -> Iterator[tupl
         return
     content = work.tree.objects.read(blob, HISTORY_MAX_FILE_BYTES) or b""
     first = 1
+    # In each span, `present` lines are both on record and staged. `missing` lines are only on record, and `unknown`
+    # lines are only staged.
     for span in separation.align(file.owned.lines, line_matching.split(content)):
         yield from enumerate(span.present, first)
         # If only part of a file is committed, a line's trailing comma or line ending may differ from the recorded line.

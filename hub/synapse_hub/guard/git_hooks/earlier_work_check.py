@@ -60,6 +60,7 @@ class EarlierWorkCheck:
         suspects = self._unclaimed(author.name, here, [path for path in staged if path in earlier.changes])
         head, entries = refs.head(here.git_dir), index_entries.read(here.root, suspects, env)
         with closing(GitObjects(here.common_dir)) as objects:
+            # Keep the files whose staged version includes part of the earlier change.
             earlier_paths = [
                 path
                 for path in suspects

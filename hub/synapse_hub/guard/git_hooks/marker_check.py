@@ -65,20 +65,24 @@ class MarkerCheck:
 
 def _retry_command(hook: HookCall, author: Author, here: Checkout) -> str:
     """Return the command that retries the commit."""
+    # `picks_writers` means that Git runs for `synapse-git commit`.
     if author.picks_writers:
         return "synapse-git commit …"
     return git_operation.under_way(here.git_dir, hook.name, hook.pid).again
 
 
-def _explain_taken_sides(here: Checkout, taken: Sequence[TakenSide], again: str) -> Explanation:
-    ways = (taken_sides.way_back(here, taken), f"After that, or if you do mean to drop those changes:  {again}")
-    return Explanation(taken_sides.problem(taken), ways)
-
-
-def _explain_markers(markers: Sequence[LeftMarker], again: str) -> Explanation:
-    places = [f"{repo_paths.show(marker.path)}:{marker.line}" for marker in markers]
-    ways = (
-        f"Resolve each conflict and stage the file. Then:  {again}",
-        f'If these lines belong in the file:  {overrides.VARIABLE}="why" {again}',
+def _explain_taken_sides(here: Checkout, taken: Sequence[TakenSide], retry_command: str) -> Explanation:
+    remedies = (
+        taken_sides.way_back(here, taken),
+        f"After that, or if you do mean to drop those changes:  {retry_command}",
     )
-    return Explanation(f"this commit still has conflict markers: {texts.few(places, _MAX_NAMED_FILES)}", ways)
+    return Explanation(taken_sides.problem(taken), remedies)
+
+
+def _explain_markers(markers: Sequence[LeftMarker], retry_command: str) -> Explanation:
+    places = [f"{repo_paths.show(marker.path)}:{marker.line}" for marker in markers]
+    remedies = (
+        f"Resolve each conflict and stage the file. Then:  {retry_command}",
+        f'If these lines belong in the file:  {overrides.VARIABLE}="why" {retry_command}',
+    )
+    return Explanation(f"this commit still has conflict markers: {texts.few(places, _MAX_NAMED_FILES)}", remedies)

@@ -65,6 +65,7 @@ class PushCheck:
             if remote_tips:
                 self._check_forced(call, here)
         self._note_pusher(call, here)
+        # A checkout that has neither a worktree id nor a project name has no claims to check against.
         if policy.pre_push == "off" or not pushed_tips or not (here.tree() or here.namespace()):
             return []
         remote = call.arguments[0] if call.arguments else ""
@@ -81,6 +82,7 @@ class PushCheck:
             return self._checks.enforce(call, self._checks.inspect(call, change))
 
     def _warnings(self, change: ProposedChange) -> list[str]:
+        """Compare the push with the claims, and return what would have refused it as warnings."""
         verdict, owner_down_warning = self._claims.judge(change._replace(only_warns=True))
         if not verdict.problem:
             return list(verdict.remarks)

@@ -56,6 +56,7 @@ class RefCheck:
             if not os.path.samefile(update.git_dir, here.git_dir):
                 moved_checkout = self._guard.checkouts.opened(checkout.beside(here, update.git_dir, call.git_env()))
             author = authors.of_git_hook(call, here, self._guard.sessions.env)
+            # A checkout that has neither a worktree id nor a project name has no claims to check against.
             if not moved_checkout.tree() and not moved_checkout.namespace():
                 continue
             changed = changed_paths.brought_in(call.git_env(), here, update.ref, update.old, update.new)
@@ -86,6 +87,7 @@ class RefCheck:
         author = authors.of_git_hook(call, here, self._guard.sessions.env) if forced else None
         if not author or not self._guard.sessions.has_tool_hooks(author):
             return
+        # Record the latest commits first, so that their makers are known.
         self._after_commit.check_head(here)
         ctx = self._guard.context(author, here)
         ctx.current = step

@@ -23,6 +23,8 @@ def describe(hook: HookCall, change: ProposedChange, staged: Staged, problem: Pr
     """Describe a change that conflicts with the claims in ``problem``, includes others' lines, or both."""
     here, env, paths = change.here, hook.git_env(), change.changed.paths
     root, options = staged.root, staged.options
+    # `staged.options` is set only for a commit that is checked before Git starts. Otherwise, read the options from the
+    # running Git process.
     if options is None:
         options = running_commit.options(hook)
         if running_commit.may_be_typed_elsewhere(hook):

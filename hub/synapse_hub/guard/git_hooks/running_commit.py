@@ -41,6 +41,7 @@ def staged_by_hook(hook: HookCall, staged: Collection[str]) -> set[str]:
     is empty.
     """
     env, words = hook.git_env(), _commit_words(hook)
+    # `git commit PATH…` commits from a temporary index whose name starts with "next-index-".
     if not words or not any(words.operands) or "/next-index-" not in env.get("GIT_INDEX_FILE", ""):
         return set()
     # The command line that the kernel reports ends with an empty word.

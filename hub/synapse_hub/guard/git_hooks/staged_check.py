@@ -45,6 +45,7 @@ class StagedCheck:
 
     def check(self, call: HookCall, author: Author, here: Checkout) -> list[str]:
         """Check the commit, and return the remarks for its author. Raises: Denied, SynapseError."""
+        # If Git was started in a subdirectory, suggested commands must name the checkout's root.
         root = call.directory if call.env.get("GIT_PREFIX") else ""
         reverted, warnings = reset_check.find(self._checks.resets, call, author, here)
         policy = guard_settings.of(here)
@@ -52,6 +53,7 @@ class StagedCheck:
         if unjoined := guard_settings.unjoined_team(here, policy):
             warnings.append(f"warning: {unjoined}")
         if policy.unclaimed == "allow" and author.person and not self._claims.anybody_else(author, here):
+            # Have the hub watch for the commit, so that it can record the author and end the finished claims.
             self._after_commit.expect(here, author)
             return warnings
         if self._sessions.has_tool_hooks(author):

@@ -17,6 +17,7 @@ def find(hook: HookCall, change: ProposedChange, env: Mapping[str, str]) -> Stra
         return None
     here = change.here
     strays = stray_entries.staged(here, Place(here.root, is_current=False), change.changed.shared, env)
+    # `way_out` is set during an operation that can be aborted.
     if strays and change.action is Action.COMMIT and git_operation.under_way(here.git_dir, hook.name, hook.pid).way_out:
         # A rebase or cherry-pick only repeats what has already been committed.
         return None

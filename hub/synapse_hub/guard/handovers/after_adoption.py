@@ -61,8 +61,10 @@ class AfterAdoption:
             return
         rules, lines = sharing.read(here), self._claims.lines
         with lines.claiming(here):
+            # Leave out the files that the sharing rules exempt from claims by edits.
             claimable = [path for path in paths if rules.of(here, path) is not Shared.FILE]
             unclaimed = [here.spell(path) for path in claimable if not lines.claims_on(here, path)]
+            # Claim the files. `judge_edit` returns a problem, so an empty result means success.
             if not self._claims.judge_edit(receiver, here, unclaimed, claims=True, tells_holder=False):
                 # Count this as an edit. Otherwise the new claim would wait for an edit that never comes.
                 self._presence.wrote(receiver, here, unclaimed)

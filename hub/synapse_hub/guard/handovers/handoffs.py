@@ -70,7 +70,7 @@ class Handoffs:
         """Pass the giver's lines in a checkout and its submodules, and return the files. Raises: SynapseError."""
         passed = []
         for here, watched in self._with_submodules(outer):
-            paths = self._mark(here, watched, giver, successor, scope)
+            paths = self._pass_in_checkout(here, watched, giver, successor, scope)
             if paths:
                 self._after.move_claims(here, successor, paths)
             passed += [os.path.join(here.prefix, path) for path in paths]
@@ -83,6 +83,7 @@ class Handoffs:
             joins_turn: also count the session's changes as part of the parent's work on its current prompt.
             claims_files: also move the automatic claims on the files to the parent.
         """
+        # `places` are the checkouts in which the session was started, and `made` the worktrees that it has created.
         checkouts = filter(None, map(CheckoutLookup(self._checkouts).around, (*session.places, *session.made)))
         for outer in {here.outer.root: here.outer for here in checkouts}.values():
             for here, watched in self._with_submodules(outer):
@@ -90,7 +91,7 @@ class Handoffs:
                 # If the user started the run, its name is made up, and nobody acts under that name once the run is
                 # over. So the lines stay with the session that wrote them.
                 if parent != session.run_name:
-                    paths.update(self._mark(here, watched, session.name, parent, lambda _: True))
+                    paths.update(self._pass_in_checkout(here, watched, session.name, parent, lambda _: True))
                 if joins_turn:
                     paths.update(passing.join_turn(watched, session, session_of(parent)))
                 if paths and claims_files:
@@ -101,7 +102,9 @@ class Handoffs:
         checkouts = list(history.with_submodules(history.checkout(outer)))
         return [(self._checkouts.at(watched.root), watched) for watched in checkouts]
 
-    def _mark(self, here: Checkout, watched: WatchedCheckout, giver: str, successor: str, scope: Scope) -> list[str]:
+    def _pass_in_checkout(
+        self, here: Checkout, watched: WatchedCheckout, giver: str, successor: str, scope: Scope
+    ) -> list[str]:
         claims = self._services.claims.around(here.outer.namespace(), here.outer.tree())
         holders = {claim.owner for claim in claims} - {successor}
         return passing.mark(self._sessions, watched, giver, successor, partial(_is_in_scope, scope, here), holders)
@@ -142,7 +145,7 @@ class Handoffs:
         for claim in self._services.claims.state().claims.values():
             if claim.givers and claim.live(now):
                 try:
-                    self._mark_once(claim)
+                    self._pass_once(claim)
                 except (SynapseError, OSError) as error:
                     self._report_failure(claim, error, [claim.owner])
 
@@ -156,7 +159,7 @@ class Handoffs:
         for agent in agents:
             self._sessions.notices.add(agent, f"synapse-git: {text}")
 
-    def _mark_once(self, claim: Claim) -> None:
+    def _pass_once(self, claim: Claim) -> None:
         """Pass the lines of all previous holders of the claim to its current holder, unless that was done before.
 
         Doing it twice would also pass the lines that the previous holders have written since the handoff.

@@ -67,6 +67,7 @@ class Takeovers:
         store = self._histories.of(here).store
         if not held and not files:
             self._check_place(here, store, name, successor)
+        # The successor also gets what the predecessor made, such as commits and stash entries.
         makers.pass_on(store, name, giver_key, self._sessions.actors.key_of(successor))
         # If the predecessor stopped with an error, that error no longer needs the user's attention.
         turn_ends.resume(store, name)
@@ -117,6 +118,7 @@ class Takeovers:
 
         Claims that belong to a running command are left out, because they stay with that command.
         """
+        # These are claims on names of things that are not files. They have nothing to do with the parameter ``name``.
         name_claims = [claim for claim in self._claims.names() if claim.namespace == here.namespace()]
         held = []
         for claim in (*self._claims.around(here.namespace(), here.tree()), *name_claims):
