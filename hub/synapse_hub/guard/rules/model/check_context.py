@@ -60,7 +60,7 @@ class CheckContext:
         doubted: the names of the steps for which `has_succeeded` has returned false.
         spent_copies: the absolute paths of files that may be removed because a copy exists elsewhere. A later step
             cannot count these files as copies in turn.
-        touched: for each checkout's root, the checkout and the paths that the call changes, in the spelling of claims.
+        touched: for each checkout's root, the checkout and the paths that the call changes, spelled as in claims.
     """
 
     def __init__(
@@ -116,7 +116,9 @@ class CheckContext:
     def touch(self, here: Checkout, paths: Sequence[str], *, spelled: bool = False) -> None:
         """Record that the call changes ``paths``, so that it is checked against the claims on them.
 
-        Pass ``spelled`` if the paths are already in the spelling that claims use.
+        Claims spell a path relative to the outermost superproject, and fold its case where Git ignores case.
+        Pass ``spelled`` if ``paths`` are already in the
+        form that claims use.
         """
         touched_paths = self.touched.setdefault(here.root, (here, {}))[1]
         touched_paths.update(dict.fromkeys(paths if spelled else changed_paths.in_tree(paths, here)))
@@ -216,6 +218,7 @@ class CheckContext:
         """
         origin = self.authorship.author(here, kind, key)
         holder = origin.successor or origin.agent
+        # Two agents are "related" if they are the same, or if one is a subagent of the other.
         if holder and agent_names.related(holder, self.agent):
             return OWN if agent_names.related(origin.agent, self.agent) else Owner(Relation.PASSED, giver=origin.agent)
         if holder and self.sessions.is_live(holder):
@@ -238,6 +241,8 @@ class CheckContext:
         its rights to that commit. The name only lets `likely_accidents` refuse the first attempt to drop it.
         """
         maker, made = self.maker(here, "commit", commit), self.authorship.author(here, "commit", commit)
+        # `acts_for(a, b)` is true if b is a subagent of a. So the owner is this agent's parent, and none of its
+        # subagents made the commit.
         is_by_parent = agent_names.acts_for(made.agent, self.agent) and not agent_names.acts_for(made.agent, made.name)
         return Owner(Relation.OWN, made.agent) if maker == OWN and is_by_parent else maker
 
@@ -263,6 +268,7 @@ class CheckContext:
             others = [owner for owner in self.owners(state.ownership.owners, here) if owner.is_live or owner == PERSON]
             if others and path not in committed and changed_lately(f"{here.root}/{path}", missing=True):
                 agents.update(owner.name for owner in others if owner.is_live)
+                # Count only files that are in HEAD, and no submodules.
                 if PERSON in others and state.base and state.copy.mode != GITLINK:
                     edited.append(path)
         claims = self._claims_of_others(here)

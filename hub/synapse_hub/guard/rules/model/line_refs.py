@@ -61,6 +61,7 @@ class LineRefs:
         self._detached = Tip.at(present.head)
         # The branches or commits that HEAD has switched away from, oldest first.
         self._previous_checkouts: list[str] = []
+        # The values that earlier steps have given to `HEAD@{1}` and `ORIG_HEAD`.
         self._earlier_heads: dict[str, Tip] = {}
 
     # ---- questions ----
@@ -108,6 +109,7 @@ class LineRefs:
             steps_back -= 1
         if not steps_back and suffix in ("", "^0", "^{commit}"):
             return tip
+        # Git cannot resolve the rest from an unknown commit, or from one that does not exist yet.
         if not tip.commit or tip.parent:
             return UNKNOWN_TIP
         ancestor = Tip.at(self.present.commit(f"{tip.commit}~{steps_back}{suffix}"))
@@ -155,6 +157,7 @@ class LineRefs:
             arguments.append(_SELECTORS[prefix])
         for name, (tip, _, may_be_deleted) in self.changed.items():
             if tip and not may_be_deleted and name.startswith(tuple(kinds)) and name not in without:
+                # `contents` lists the existing commits whose changes the tip contains.
                 arguments += tip.contents
         return arguments
 

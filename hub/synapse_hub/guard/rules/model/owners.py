@@ -63,7 +63,11 @@ def of_named(name: str, view: Viewpoint, root: str) -> Owner:
 
 
 def of_writer(writer: Writer, view: Viewpoint) -> Owner:
-    """Return the owner of a line that ``writer`` wrote, including how certain that attribution is."""
+    """Return the owner of a line that ``writer`` wrote, including how certain that attribution is.
+
+    ``writer.agents`` has several names if the evidence fits them equally well, and none for the user. Two agents are
+    "related" if they are the same, or if one is a subagent of the other.
+    """
     agent, relation = view.agent, view.relation(writer)
     if successor := view.successor(writer):
         if agent_names.related(successor, agent):
@@ -72,6 +76,7 @@ def of_writer(writer: Writer, view: Viewpoint) -> Owner:
     # A change that the agent has adopted still counts as the work of those who probably wrote it.
     if writer.adopted_from and writer.may_be(agent):
         return replace(of_writer(Writer(writer.adopted_from, "probably"), view), guess="")
+    # The line is the untouched result of a merge, cherry-pick or rebase.
     if writer.how == "git":
         return Owner(Relation.GIT)
 
@@ -91,12 +96,15 @@ def of_writer(writer: Writer, view: Viewpoint) -> Owner:
         if relation is Relation.LEFT_OVER:
             return Owner(Relation.LEFT_OVER, sessions)
         return Owner(Relation.PERSONS, ended=sessions)
+    # The agent may be the writer, but that is not certain. `writer.seen` is set while the tool call is still open, when
+    # it may yet turn out that the call was not running at the time of the change.
     if others or writer.seen:
         return Owner(Relation.DOUBTFUL, guess=guess)
     return _of_own_writer(writer, agent)
 
 
 def _of_own_writer(writer: Writer, agent: str) -> Owner:
+    # The agent has taken the change over, by `adopt` or by resetting an ended session's commit.
     if writer.inherited:
         return Owner(Relation.PASSED)
     if writer.is_by_a_sibling_of(agent):
@@ -105,4 +113,5 @@ def _of_own_writer(writer: Writer, agent: str) -> Owner:
 
 
 def _best_protected(candidates: list[Owner]) -> Owner:
+    """Return the candidate with the strongest rights. A greater `Relation` is better protected."""
     return max(candidates, key=lambda owner: owner.relation)

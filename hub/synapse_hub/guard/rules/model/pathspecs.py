@@ -30,6 +30,7 @@ def matching(here: Checkout, directory: str, pathspecs: Sequence[str], paths: Co
         return []
     plain_paths = _as_plain_paths(here, directory, pathspecs)
     if plain_paths is not None:
+        # `fold` normalises case and accents, as far as Git is configured to ignore them.
         return [path for path in paths if not plain_paths.isdisjoint(repo_paths.upwards(here.fold(path)))]
     if not os.path.isdir(directory):
         return []

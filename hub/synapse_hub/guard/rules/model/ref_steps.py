@@ -5,6 +5,9 @@ In ``A && B``, the guard has to judge B against the refs that A will leave behin
 In ``A; B``, step B runs even if A fails, so the simulation assumes the worse case. A step that takes something away,
 such as a reset or a deletion, is still applied. A step that would make a later step harmless, such as a commit, a merge
 or a push, is not.
+
+A `Tip` is an existing commit, or a future one that the command line makes. Only a future commit has a ``parent``. Its
+``plan`` says how a trial merge can build it. ``refs.present`` has the real refs, from before the command line runs.
 """
 
 from __future__ import annotations
@@ -77,6 +80,7 @@ class RefSteps:
                 refs.set_ref(ref, refs.ref(ref), may_be_deleted=True)
             case Keeps(revision, ref) if self._creates(step, ref):
                 refs.set_ref(ref, refs.find(revision))
+            # A tag is replaced by a step that may fail, so the tag may or may not keep its old commit.
             case Keeps(_, ref, forced=True):
                 refs.set_ref(ref, refs.ref(ref), may_be_deleted=True)
             case MovesBranch(branch, to):
@@ -111,6 +115,7 @@ class RefSteps:
 
         A step that runs unconditionally can only fail if the name is already taken.
         """
+        # `order.succeeded` is a bit mask of the commands that this step follows with `&&`.
         always_runs = not step.order.succeeded
         return (always_runs and self.refs.ref(ref) is None) or self._has_succeeded(step)
 
@@ -153,7 +158,7 @@ class RefSteps:
             case "pull" | "rebase":
                 if move.replays:
                     self._switch(move.replays[1])
-                self._update(step, move)
+                self._pull_or_rebase(step, move)
 
     def _switch(self, target: str) -> None:
         refs = self.refs
@@ -230,12 +235,13 @@ class RefSteps:
         refs.save_orig_head()
         refs.move_head(target)
 
-    def _update(self, step: Step, move: MovesHead) -> None:
+    def _pull_or_rebase(self, step: Step, move: MovesHead) -> None:
         """Simulate a pull or a rebase, using the remote branches as of the last fetch.
 
         The branch's existing commits stand in for the copies that a rebase would make.
         """
         tip = self.refs.head
+        # `brings` is a revision whose plain merge would produce the same files.
         theirs = self.refs.find(move.brings.removeprefix("./"))
         files = tip.files.with_merged(theirs.files)
         if theirs.commit and self._has_succeeded(step):

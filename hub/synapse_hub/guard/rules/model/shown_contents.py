@@ -56,6 +56,8 @@ def added_to(sources: WorkSources, agent: str, item: ApprovalItem) -> ApprovalIt
     with suppress(CheckoutError):
         if here := CheckoutLookup(sources.checkouts).around(item.root):
             recorder = sources.work.checkout(here).recorder
+            # An approval that `lasts` extends to all of the holder's work in the checkout, so record the other files
+            # too.
             files = shown_work.of_files(recorder, is_holder, item.paths, with_rest=item.lasts)
             return item._replace(contents=tuple(files))
     return item._replace(lasts=False)

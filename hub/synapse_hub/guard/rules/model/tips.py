@@ -36,6 +36,7 @@ class Tip:
 
     Attributes:
         commit: the id of the existing commit, or '' if it is unknown.
+        files: the revisions that the files at this tip come from.
         parent: the first parent of a future commit. None for an existing commit.
         merged: the existing commits that the command line has merged in.
         copied: existing commits whose changes this commit contains, as after an amend or a squash. That includes the

@@ -130,6 +130,7 @@ def _after(ctx: CheckContext, here: Checkout, step: Step, effect: Effect, state:
             return [_after_cleaning(state, _changed_files(ctx, here, step, effect, state))]
         case Commits():
             everything = _changed_files(ctx, here, step, Discards(files="unignored"), state)
+            # A commit preserves the reapplied changes, so their entries still count as applied.
             return [_after_cleaning(state, everything)._replace(applied=state.applied)]
         case GivesUp() | Cleans():
             return [_after_cleaning(state, _changed_files(ctx, here, step, Discards(files="unignored"), state))]
@@ -164,6 +165,10 @@ def _after_taking(here: Checkout, effect: TakesStash, entry: Entry, state: Stash
 
 
 def _after_cleaning(state: StashState, paths: frozenset[str]) -> StashState:
+    """Return the state after the uncommitted changes in ``paths`` are gone from the files.
+
+    Reapplied changes may be gone with them, so no entry counts as applied any more.
+    """
     return state._replace(applied=frozenset(), written=state.written - paths, cleaned=state.cleaned | paths)
 
 

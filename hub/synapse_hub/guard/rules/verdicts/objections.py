@@ -178,6 +178,8 @@ def _final_reason(fact: Fact) -> Final | None:
             return Final.NEEDS_CORRECTION
         case Unchecked():
             return Final.UNCHECKED
+        # `problem` is the hub's refusal. `held` is not empty if all the claims were taken automatically by edits, and
+        # then the permission table decides.
         case Claimed(problem=problem, held=()) | GitChange(problem=problem) if problem:
             return _final_reason_for_problem(problem)
         case _:
@@ -204,6 +206,11 @@ def _meets_explicit_claim(fact: Fact) -> bool:
 
 
 def _is_forbidden(setting: Setting) -> bool:
+    """Return true if an agent must not make this change to Git's settings.
+
+    The scope ``command`` affects only one command, and ``shared`` affects all worktrees. ``setting.others`` means that
+    somebody else works in the checkout, and ``setting.linked`` that the command runs in a linked worktree.
+    """
     key, value, scope = setting.effect.key, setting.effect.value, setting.effect.scope
     section = key.partition(".")[0]
     if key in ("core.hookspath", "core"):
@@ -234,6 +241,11 @@ def _harms_of_loss(loss: Loss) -> Iterator[Harm]:
 
 
 def _verb_of_loss(loss: Loss, file: File) -> Verb:
+    """Return what the loss does to ``file``.
+
+    ``CARRY`` can lose nothing. ``SET_ASIDE`` removes work that exists elsewhere or comes back. ``TAKE`` removes named
+    files, and ``DISCARD`` removes files wholesale.
+    """
     effect = loss.effect
     if loss.is_carried:
         return Verb.CARRY
@@ -256,7 +268,8 @@ def of_commit(commit: Commit) -> Iterator[Harm]:
     """Yield a harm for each owner of each file in the commit. Its verb says whether the inclusion looks deliberate."""
     for file in commit.files:
         for owner in sorted(file.owners):
-            # If one agent has rewritten the other's lines, their changes can only be committed together.
+            # If one agent has rewritten the other's lines, their changes can only be committed together. A `STARTER` is
+            # an agent that has started the acting agent and waits for it.
             if commit.names_writers and owner in file.joined and owner.relation is not Relation.STARTER:
                 yield Harm(owner, Verb.BUILD_ON, file.path)
             elif _counts_as_named(owner, file, commit):
@@ -267,11 +280,13 @@ def of_commit(commit: Commit) -> Iterator[Harm]:
 
 def _counts_as_named(owner: Owner, file: StagedFile, commit: Commit) -> bool:
     """Return true if the commit is clearly meant to include the lines of ``owner`` in ``file``."""
+    # The user has staged all of the changes.
     if commit.persons_index:
         return True
     # If the agent has its own lines in the file, it may have named the file only to commit those.
     if owner == PERSON:
         return file.touched_up or (file.named and not file.shared)
+    # The owner is a session that had ended before the agent's began.
     if owner.relation is Relation.LEFT_OVER and (file.shared or not commit.has_own_work):
         return True
     return file.named
@@ -327,6 +342,7 @@ def _harms_of_head_move(move: HeadMove) -> Iterator[Harm]:
             yield Harm(agent, Verb.CARRY if move.is_carried or how == "rename" else Verb.TAKE)
     if how == "pull":
         edited = tuple(path for path in edited if path in move.incoming)
+    # A new branch at HEAD (`in_place`) or a rename does not change the base of the user's edits.
     if not move.in_place and how != "rename":
         yield from _harms_of_changing_base(AtWork(edited=edited))
 
