@@ -68,7 +68,7 @@ def fitting(
     useful = [
         message for message in unseen if not told.has_told(agent, _withdrawn_key(message)) and not is_needless(message)
     ]
-    shown = [_in_words(message, inbox) for message in useful[:_MAX_MESSAGES]]
+    shown = [_formatted(message, inbox) for message in useful[:_MAX_MESSAGES]]
     while shown and tokens.count(*(message.text for message in shown)) > room - _LAST_LINE_TOKENS - tokens.count(inbox):
         shown.pop()
     postponed = useful[len(shown) :]
@@ -130,7 +130,7 @@ def _is_report(message: Message) -> bool:
     return (message.sent.client_msg_id or "").startswith(LANDING) and not message.sent.origin
 
 
-def _in_words(message: Message, inbox: str) -> _Shown:
+def _formatted(message: Message, inbox: str) -> _Shown:
     """Format a message for the agent.
 
     The sender's words are quoted with ``>``, so that they cannot be mistaken for those of synapse-git or of the user.
@@ -144,6 +144,7 @@ def _in_words(message: Message, inbox: str) -> _Shown:
         body, is_short = texts.safe(sent.body, most=_MAX_CHARACTERS), len(sent.body) <= _MAX_CHARACTERS
     is_whole = is_short and tokens.count(body) <= _MAX_MESSAGE_TOKENS
     body = tokens.cut(body, _MAX_MESSAGE_TOKENS) + ("" if is_whole else f"\nThe whole message: {inbox}")
+    # A `notice` is a message from a hub itself. `origin` names the hub that has relayed a message, if any.
     if message.notice and sent.origin:
         hub = texts.safe(sent.origin.partition(" ")[0])
         return _Shown(f"synapse-git: Your team's hub {hub} reports:\n> {body}", is_whole)

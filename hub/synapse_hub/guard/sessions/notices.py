@@ -43,6 +43,7 @@ _MAX_NOTICE_TOKENS = tokens.MAX_PER_ANSWER // 2
 # answers.
 _PREVIOUS_ANSWER_S = 1.5 * deadlines.FACTOR
 
+# What a notice reports about a file. `mark_reported` keeps a separate record for each topic.
 Topic = Literal["change", "loss"]
 
 log = logging.getLogger("synapse_hub")
@@ -66,6 +67,7 @@ class Notices:
         self._lock = threading.RLock()
         self._records: dict[str, Record] = {}
         self._last_answers: dict[str, Receipt] = {}
+        # For each answer in progress, the texts that were passed to `say`, by agent.
         self._said: WeakKeyDictionary[Receipt, dict[str, list[NoticeText]]] = WeakKeyDictionary()
 
     # ---- notices that wait ----

@@ -39,6 +39,7 @@ class TakeoverConsent:
             detail = f"{shown} is not another agent's session on this machine"
             raise Rejected("NOT_OWNER", detail, "To see the sessions: synapse-git status")
         members = (name, *sessions.subagents_of(name))
+        # A session counts as still working unless others may build on its work and on that of all its subagents.
         if self._is_open(name) and not all(map(sessions.lets_others_build_on, members)):
             fix = "Leave its task to it. If it is stuck, ask the user to interrupt or close it, and then try again"
             raise Rejected("NOT_OWNER", f"{shown} is still working", fix)

@@ -30,6 +30,7 @@ def as_subagent(sessions: Sessions, event: AgentEvent, hook_pid: int) -> AgentEv
     moment = event.moment
     if moment is Moment.TURN_END:
         moment = Moment.INTERRUPT if event.error else Moment.SUBAGENT_END
+    # `is_teammate` tells the hub that this subagent keeps running after its turn, and waits for messages.
     return event._replace(session=lead.id, subagent=event.session, moment=moment, is_teammate=moment is not Moment.END)
 
 
@@ -49,6 +50,7 @@ def _lead_of(sessions: Sessions, event: AgentEvent, hook_pid: int) -> Actor | No
 
     Also store the teammate's id in the lead's record, so that commands in the teammate's shell find the lead too.
     """
+    # The command-line option with which the agent program passes the lead's session id to a teammate.
     option = DIALECTS[event.harness].lead_option
     if not option or not event.session or sessions.with_id(event.harness, event.session):
         return None

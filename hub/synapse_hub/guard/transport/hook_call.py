@@ -83,6 +83,7 @@ def parse(raw: bytes) -> HookCall:
         arguments, rest = rest[: int(count)], rest[int(count) :]
         if protocol == hook_protocol.PROTOCOL.encode():
             release, own_pid, *rest = rest
+            # An empty field ends the variables. Everything after it is the hook's standard input.
             end = rest.index(b"")
             pairs = (os.fsdecode(field).split("=", 1) for field in rest[:end])
             env = {variable: value for variable, value in pairs if variable in VARIABLES}
@@ -111,6 +112,7 @@ def parse_loosely(raw: bytes) -> HookCall:
     with suppress(Malformed):
         return parse(raw)
     name, _, directory = hook_protocol.sender(raw)
+    # An agent's hook has two arguments, which follow the five fixed fields.
     arguments = tuple(map(os.fsdecode, raw.split(b"\0", 7)[5:7]))
     return HookCall(name, arguments, 0, directory, {}, raw.rpartition(b"\0")[2])
 

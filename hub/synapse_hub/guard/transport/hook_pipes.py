@@ -1,6 +1,6 @@
 """Answer hook scripts through files and named pipes. This is fast, since a shell needs no other program for it.
 
-``pipes/`` in the state directory has numbered directories, called "slots" or "places". An exchange goes like this:
+``pipes/`` in the state directory has numbered directories, called "slots". An exchange goes like this:
 
 1. The hook locks a slot by creating the file ``question`` in it, and writes its request to that file.
 2. The hook opens the slot's pipe ``answer``, and writes the slot's number to the shared pipe ``ring``.
@@ -28,7 +28,7 @@ from synapse_hub.guard.transport.receipts import Receipt
 
 log = logging.getLogger("synapse_hub")
 
-# The slots' numbers all have two digits. With the newline, each write to `ring` is therefore exactly three bytes.
+# The slots' numbers. All have two digits, so with the newline each write to `ring` is exactly three bytes.
 PLACES = range(10, 42)
 _RING_BYTES = 3
 # A request that is older than this was left by a hook that has been killed. Nobody will read its answer.
@@ -105,25 +105,25 @@ class HookPipes:
     def free(self) -> None:
         """Reclaim the slots of hooks that were killed before they wrote to ``ring``, and of checks that hang."""
         for number in PLACES:
-            place = f"{self._directory}/{number}"
+            slot = f"{self._directory}/{number}"
             with suppress(OSError):
-                if time.time() - os.stat(place + "/question").st_mtime <= _OLDEST_S:
+                if time.time() - os.stat(slot + "/question").st_mtime <= _OLDEST_S:
                     continue
-                if place not in self._busy or self._take_back(place, self._answering.get(place)):
-                    _renew(place)
+                if slot not in self._busy or self._take_back(slot, self._answering.get(slot)):
+                    _renew(slot)
 
-    def _take_back(self, place: str, thread: int | None) -> bool:
+    def _take_back(self, slot: str, thread: int | None) -> bool:
         """Take the slot away from ``thread``. Return false if that thread was not answering there any more."""
         with self._lock:
-            is_answering = thread is not None and self._answering.get(place) == thread
+            is_answering = thread is not None and self._answering.get(slot) == thread
             if is_answering:
-                del self._answering[place]
+                del self._answering[slot]
             return is_answering
 
     def _listen(self, ring: int) -> None:
         while number := os.read(ring, _RING_BYTES):
-            place = f"{self._directory}/{number.decode('ascii', 'replace').strip()}"
-            self._busy.append(place)
+            slot = f"{self._directory}/{number.decode('ascii', 'replace').strip()}"
+            self._busy.append(slot)
             # Answering this request may hang, as on an unresponsive disk. Make sure that another thread is free to take
             # the next request.
             if len(self._busy) >= len(self._listeners):
@@ -131,40 +131,41 @@ class HookPipes:
             receipt = Receipt()
             try:
                 with receipts.using(receipt):
-                    self._exchange(place, receipt)
+                    self._exchange(slot, receipt)
             except FileNotFoundError:
                 pass  # The pipes' directory has been removed.
             except Exception:
                 log.exception("a bug in the answer to a hook")
             finally:
+                # Wake any thread that waits for this receipt, if it has no actions left to run.
                 receipt.close(delivered=False)
-                self._busy.remove(place)
+                self._busy.remove(slot)
 
     def _add_listener(self, ring: int) -> None:
         self._listeners.append(thread := threading.Thread(target=self._listen, args=(ring,), daemon=True))
         thread.start()
 
-    def _exchange(self, place: str, receipt: Receipt) -> None:
+    def _exchange(self, slot: str, receipt: Receipt) -> None:
         """Read the request in a slot, send the answer, and reset the slot."""
-        self._answering[place] = thread = threading.get_ident()
+        self._answering[slot] = thread = threading.get_ident()
         answer = None
         # The hook may have given up while the hub's process was suspended. Only check the request if the hook still
         # listens.
-        if _deliver(place + "/answer"):
-            with open(place + "/question", "rb") as file:
+        if _deliver(slot + "/answer"):
+            with open(slot + "/question", "rb") as file:
                 question = file.read(min(os.fstat(file.fileno()).st_size, hook_protocol.MAX_REQUEST_BYTES))
             answer = "" if self._closed else self._answer(question)
-        if self._take_back(place, thread):
+        if self._take_back(slot, thread):
             receipt.check_hook()
-            receipt.close(delivered=_deliver(place + "/answer", answer))
-            _renew(place)
+            receipt.close(delivered=_deliver(slot + "/answer", answer))
+            _renew(slot)
 
 
-def _renew(place: str) -> None:
+def _renew(slot: str) -> None:
     """Reset a slot. The next hook gets a new pipe, so that no earlier hook can read its answer."""
-    os.unlink(place + "/answer")
-    os.mkfifo(place + "/answer", 0o600)
-    os.unlink(place + "/question")
+    os.unlink(slot + "/answer")
+    os.mkfifo(slot + "/answer", 0o600)
+    os.unlink(slot + "/question")
 
 
 def _deliver(path: str, answer: str | None = None) -> bool:
