@@ -90,6 +90,7 @@ def _successor(sessions: Sessions, owner: Writer, request: AdoptRequest) -> Writ
     # If the lines were handed to a third agent, treat that agent as their writer.
     if successor not in ("", request.actor, session_of(request.actor)):
         owner = Writer((successor,))
+    # An agent may not take lines that Git wrote in a merge, or lines of the user (a writer without agents).
     if owner.how == "git" or not owner.agents:
         return None
     # The user may have written these lines, and only the user can rule that out.

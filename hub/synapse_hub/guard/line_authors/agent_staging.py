@@ -60,8 +60,10 @@ class AgentStaging:
         """
         recorder = self._histories.of(here).checkout(here).recorder
         before = self._read(here)
+        # Drop the files that no longer differ from HEAD.
         files = {path: file for path, file in before.persons.items() if self._state(here, path)}
         for path, state in persons.items():
+            # `stored` is the blob id that Git would store, if that differs from the id of the content on disk.
             files[repo_paths.to_bytes(path)] = _File(state.since, state.stored or state.copy.blob)
         staged = _Staged(before.head if commits else refs.head(here.git_dir), files)
         if staged != before:

@@ -71,6 +71,7 @@ class AgentTurns:
                 self._continue_turn(agent, event, home)
             else:
                 self._begin(agent, logged, home)
+        # `only_talked` is true until the session's first tool call.
         is_first_call = event.moment is not Moment.TURN_END and (stored_task is None or stored_task.only_talked)
         if is_first_call and (task := agent_tasks.of(self._env, agent)):
             agent_tasks.put(self._env, agent, task._replace(only_talked=False))
@@ -98,7 +99,8 @@ class AgentTurns:
     ) -> None:
         """Mark the agent as idle, and record how its turn ended.
 
-        ``answer`` is None if the agent was interrupted before it could answer.
+        ``answer`` is None if the agent was interrupted before it could answer. Nothing happens if the agent began its
+        present state after the Unix time ``if_begun_before``.
         """
         task, now = agent_tasks.of(self._env, agent), time.time()
         if not task or task.since > if_begun_before or not (task.working or error):
@@ -127,6 +129,7 @@ class AgentTurns:
                 self._begin_turn(agent, event, home)
 
     def _begin_turn(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
+        # The next prompt has arrived, so the earlier turns no longer need the user's attention.
         self._records.answer(agent, event.session)
         task, now = self._task(agent, home)._replace(is_new=False), time.time()
         # Store the prompt as the task only in a guarded repository. Elsewhere it is unknown whether the settings allow
@@ -168,6 +171,7 @@ class AgentTurns:
         task = agent_tasks.of(self._env, agent) or AgentTask(only_talked=True)
         if _may_keep_prompts(home):
             return task
+        # These three fields hold the text of prompts.
         return task._replace(task="", later="", prompts=())
 
     def _set_working(self, agent: str, task: AgentTask, event: AgentEvent, now: float) -> None:

@@ -78,6 +78,7 @@ class CheckoutLookup:
         self.with_new_hooks_path: list[Checkout] = []
 
     def around(self, directory: str) -> Checkout | None:
+        """Return the guarded checkout that contains ``directory``, or None."""
         return next((here for here, _ in self.locate([f"{directory}/."])), None)
 
     def locate(self, paths: Sequence[str], *, follows: bool = True) -> list[Located]:

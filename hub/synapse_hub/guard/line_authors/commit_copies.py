@@ -78,11 +78,11 @@ class CommitCopies:
         candidates: list[Commit] = []
         for revision in dict.fromkeys(self._uncommitted.pop(here.git_dir, [])):
             candidates += dropped_commits.listed(here.root, revision, ancestors=False)
-        carried = dropped_commits.carried_by(here.root, candidates[-_MAX_COMPARED_COMMITS:], commit)
+        contained = dropped_commits.carried_by(here.root, candidates[-_MAX_COMPARED_COMMITS:], commit)
         # The changes of the other candidates may follow in later commits.
-        if carried:
-            self.expect(here, [candidate.id for candidate in candidates if candidate.id not in carried])
-        return carried
+        if contained:
+            self.expect(here, [candidate.id for candidate in candidates if candidate.id not in contained])
+        return contained
 
 
 def _rebases(moves: Sequence[ReflogMove]) -> Iterator[Sequence[ReflogMove]]:

@@ -44,6 +44,7 @@ def follow_agent(hook: HookCall, directory: str, *, also_unguarded: bool = False
     root = layout.root_around(directory)
     if not root:
         return
+    # Fill in the variables that the agent program lacks from those of the user's shell.
     places = config_places.with_persons(os.environ, root, config_places.of(hook.env, root))
     if config_places.is_remembered(os.environ, root, places):
         if len(_up_to_date) > _MAX_CACHED:
@@ -62,6 +63,7 @@ def follow_agent(hook: HookCall, directory: str, *, also_unguarded: bool = False
 def of(here: Checkout) -> dict[str, str]:
     """Return the user's `Checkout.settings` for ``here``. Raises: CheckoutError."""
     values = git_config.cached(here.git_dir).settings
+    # If a setting is so wrong that commits would be refused, read again with `_read`, which may skip it.
     if not any(settings.refuses_commits(key, value) for key, value in values.items()):
         return dict(values)
     return _read(here, config_places.recall(os.environ, here.git_dir))

@@ -24,6 +24,7 @@ def files_in(history: RepositoryHistory, here: Checkout, paths: Sequence[str]) -
     """Return the absolute ``paths`` that are inside ``here``, converted to the relative names that Git uses there."""
     watched = history.checkout(here)
     files = relative(watched.root, resolved(paths))
+    # If the file system ignores case or Unicode composition, a call may spell a name differently than Git does.
     return [watched.recorder.tree.spelled(path) for path in files] if here.folds() else files
 
 

@@ -43,6 +43,7 @@ def mark(
     viewpoint, successor_key = sessions.viewpoint(giver), sessions.actors.key_of(successor)
 
     def passes(writer: Writer) -> bool:
+        # Lines that were passed before go on only if the giver holds them now.
         if holder := viewpoint.successor(writer):
             return is_called(holder, giver)
         if writer.passed_to in holders or sessions.has_hooks(writer.passed_to):
@@ -65,6 +66,7 @@ def mark(
         if paths and paths != givers_paths:
             paths |= givers_paths & _other_names(Work.of(recorder), paths)
         relabel.files(recorder.store, recorder.id, paths, marked)
+        # Also mark the giver's lines in the earlier versions of files that agents have since changed.
         recent = recorder.store.entries_naming(giver, _began(sessions, giver), math.inf)
         replaced = [stored for stored in recent if stored.worktree == recorder.id and stored.entry.writer.agents]
         relabel.earlier_versions(recorder.store, [stored for stored in replaced if in_scope(stored.path)], marked)
@@ -97,6 +99,7 @@ def join_turn(watched: WatchedCheckout, ended: Actor, parent: str) -> list[str]:
         written = {stored.path for stored in entries}
         relabel.files(store, worktree, written, joined)
         relabel.whole_entries(store, entries, joined)
+        # `run_name` is the name that a `synapse-git run` started by the user has generated for itself.
         if parent == ended.run_name:
             _copy_turns(store, ended, parent)
         watched.version += 1
@@ -143,6 +146,7 @@ def _other_names(work: Work, paths: Collection[str]) -> set[str]:
     deleted = {file.base.id: file.path for file in files if file.base and not file.mode}
     names = set()
     for file in files:
+        # Only a new file, which has no version in HEAD (`base`), can be the new name.
         if file.base or not deleted:
             continue
         old_name = deleted.get(file.state.stored or file.state.copy.blob)

@@ -68,6 +68,7 @@ def edited_since(recorder: Recorder, here: Checkout, prompt: Prompt) -> set[str]
     count = store.newest_entry_id() - prompt.last_entry
     for stored in store.recent_entries(recorder.id, after=0.0, among_last=count):
         entry = stored.entry
+        # A "late" entry is no change. It only adds the delayed copy of an earlier change.
         if entry.late:
             copied_late.add(stored.path)
         elif not entry.ignored and _may_be_the_person(entry.writer):

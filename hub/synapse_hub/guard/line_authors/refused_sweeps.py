@@ -127,6 +127,7 @@ class RefusedSweeps:
                     continue
                 if session_of(refusal.agent) != session_of(agent) and self._sessions.is_live(refusal.agent):
                     continue
+                # `moved_on` means that the agent has gone on with other work since the call was refused.
                 if not any(call.allowed or not call.moved_on for call in self._pending(refusal)):
                     self._restore(here, sweep, refusal)
 
@@ -190,6 +191,7 @@ def _concerns_refusal(refusal: _Refusal, items: Iterable[ApprovalItem]) -> bool:
     """Return true if one of the approval ``items`` is about committing the user's files that caused the refusal."""
     paths = set(map(repo_paths.from_bytes, refusal.paths))
     for item in items:
+        # `KEEP` is the degree of calls that keep the work, as a commit does.
         if item.holder == PERSON and item.degree is Degree.KEEP and not paths.isdisjoint(item.paths):
             return True
     return False

@@ -53,6 +53,7 @@ def before_loss(store: Store, stored: Stored, is_holder: IsHolder) -> ShownFile 
 
 
 def _shown(path: str, copy: Copy, owned: Owned, is_holder: IsHolder) -> ShownFile:
+    # If the owners are not known line by line, store only the version.
     if owned.lines is None:
         return ShownFile(path, _version(copy))
     holders = set(filter(is_holder, owned.owners))

@@ -117,6 +117,7 @@ class Succession:
         ]
         if idle and terminals.shows_chat(process, DIALECTS[event.harness]):
             for session in idle:
+                # `leave` returns false if this is the session's only process.
                 if not session_processes.leave(self._sessions, session.name, process):
                     self._ends.end(session.name)
 
@@ -147,6 +148,7 @@ class Succession:
                 # These lines were handed to the agent's name before its session began. That holds only while the agent
                 # still has the task, so check that it has claims.
                 owner = replace(owner, passed_to=session_id if self._ends.has_claims(agent) else "")
+            # If another session has reset a commit, `inherited` is the id of the session that had made it.
             is_own = bool(owner.inherited) and owner.inherited == event.session
             return replace(owner, agents=(agent,), inherited="") if is_own else owner
 

@@ -81,6 +81,7 @@ class TurnRecords:
         self.follow_writes(agent, with_commits=True)  # a background job may have written since the last turn
         task = self._task(agent)
         before = task, self._prompts.get(agent, TurnPrompt())
+        # A new turn normally clears `taken_by`, the session that has taken over the task. A tick must not.
         agent_tasks.put(self._env, agent, task.with_new_turn(start)._replace(taken_by=task.taken_by))
         self.begin(agent, "", start, prompt, None)
         self._before_tick[agent] = before
@@ -190,6 +191,7 @@ class TurnRecords:
         if not is_tick:
             turn_ends.answer(store, agent, session, root)
         turn_ends.begin(store, agent)
+        # The turn spans several repositories. Tell each history about the others.
         if len(task.histories) > 1:
             self._in_each(task.histories, lambda other: turns.link(other, agent, task.histories))
 

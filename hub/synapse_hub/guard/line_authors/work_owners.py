@@ -91,6 +91,7 @@ class WorkOwners:
         """
         recorder = self.checkout(here).recorder
         states = {path: state for path in paths if (state := recorder.store.file(recorder.id, path))}
+        # Compare only files that are not empty, and of whose current content the history has a copy.
         copied_states = {
             path: file_state
             for path, file_state in states.items()
@@ -127,6 +128,7 @@ class WorkOwners:
         if not state or state.base:
             return False
         entries = (stored.entry for stored in recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES))
+        # The newest entry without an earlier version of the file is its creation.
         creation = next((entry for entry in entries if not entry.before or not entry.before.mode), None)
         return creation is not None and creation.writer.how == "sure" and creation.writer.may_be(agent)
 

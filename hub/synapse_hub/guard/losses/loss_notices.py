@@ -31,6 +31,7 @@ class LossNotices:
         readers = loss.writer.agents if view == "caused" else self._listeners
         for reader in readers:
             agent = self._sessions.listener(reader)
+            # "agreed" reports a loss that the user had approved. Each reader is told only of its own part.
             relevant_loss = _part_of(loss, reader) if view == "agreed" else loss
             notices.post(agent, self._notice(relevant_loss, view, restored=restored))
             notices.mark_reported(agent, "loss", self._history.store, loss.root, loss.paths)
