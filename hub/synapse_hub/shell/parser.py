@@ -109,6 +109,8 @@ class _Line:
     """The state that all shells and subshells of one command line share.
 
     Attributes:
+        lists_processes: the process table may be read, to find out what a ``kill`` would hit.
+        may_delete: the line mentions a program that deletes files, such as ``rm``.
         commands: the commands found so far.
         patterns: the words that came from wildcards and searches.
         outlines: describes unknown words by their text, with placeholders for the unknown parts.
@@ -374,6 +376,7 @@ class _Shell:
                 subshell = self._subshell()
                 subshell._scope.on_exit = ""
                 outcome = subshell._sequence(node.children)
+                # Run only the EXIT trap that the subshell has set, if any.
                 subshell.run_to_exit("")
                 return outcome
             case "variable_assignment" | "variable_assignments" | "declaration_command" | "unset_command":
@@ -440,21 +443,21 @@ class _Shell:
     def _conditional(self, parts: Sequence[Node]) -> bool:
         """Do the work of `_branches`. ``parts`` are the nodes of a whole statement, or those from an ``elif`` on."""
         body_start = next((index for index, part in enumerate(parts) if part.type in ("then", "in")), 0)
-        holds = self._holds(parts[:body_start])
+        is_true = self._holds(parts[:body_start])
         rest = parts[body_start:]
         branches = [[part for part in rest if part.type not in _BRANCHES]]
         branches += [part.children for part in rest if part.type in _BRANCHES]
-        if holds:
+        if is_true:
             return self._sequence(branches[0]).continues
         clauses = [part for part in rest if part.type in _BRANCHES]
-        if holds is False and clauses:
+        if is_true is False and clauses:
             if clauses[0].type == "else_clause":
                 return self._sequence(clauses[0].children).continues
             if clauses[0].type == "elif_clause":
                 return self._conditional([*clauses[0].children, *clauses[1:]])
         scope_before = self._scope
         end_scopes = [] if any(part.type == "else_clause" for part in rest) else [scope_before]
-        if holds is not None:
+        if is_true is not None:
             branches = branches[1:]
         for branch in branches:
             self._scope = scope_before.copy()
@@ -706,6 +709,7 @@ class _Shell:
         command = self._line.commands[position]
         text = output_of(command.words, command.directory, self._disk, stdin)
         if text is None and self._line.may_delete:
+            # A `find` may also find files that an earlier command of the line has moved.
             text = found_after_move(command.words, command.directory, self._disk)
             # This is only the known part of a `find`'s output. Record an unknown command to stand for whatever the line
             # does to any other files that are found.
@@ -778,6 +782,7 @@ class _Shell:
         command = command._replace(
             outlines=self._outlines, sources=sources, applies=applies, launchers=tuple(launchers)
         )
+        # The line runs `synapse-git new`, so this command may be in a worktree that does not exist yet.
         if self._disk.originals:
             command = new_worktrees.with_origin(command, self._disk)
         self._line.commands.append(command)

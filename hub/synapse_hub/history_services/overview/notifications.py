@@ -65,8 +65,11 @@ class Notifications:
         """Report the refusals among ``events``, and the messages that are addressed to the user."""
         for event in events:
             match event:
+                # The user was asked about this call and did not approve it, so they know already.
                 case GuardDenied(action=constants.DECLINED_ACTION):
                     continue
+                # `is_session` is true for the generated name of an agent, such as claude-1. A message to any other name
+                # counts as one to the user.
                 case ClaimDenied() | GuardDenied() if agent_names.is_session(event.agent):
                     report = news(event, Reader(agent_names.person()))
                 case MessageSent() if (

@@ -1,7 +1,8 @@
 """Build the overview's list of worktrees, each with the agents that work in it. Start at `Places.listed`.
 
 A "place" is one row of that list. It is usually a worktree. It can also be a project's group of shared claims, which
-belong to no single worktree.
+belong to no single worktree. A row's key is a `TreeKey`: ``("", worktree id)`` for a worktree, and ``(project's
+namespace, "")`` for shared claims.
 """
 
 from __future__ import annotations
@@ -93,6 +94,7 @@ class Places:
             writers = places["", worktree]
             for writer in self._details.of(worktree).work:
                 writers.setdefault(writer, [])
+        # Sort by path. "~~" puts the rows of shared claims, which have no path, after the worktrees.
         order = sorted(places, key=lambda tree: (_for_display(self._root(tree[1])) or "~~", tree))
         names = worktree_rows.short_names({self._root(worktree) for _, worktree in order} - {""})
         return worktree_rows.by_urgency(self._worktree(tree, places[tree], names) for tree in order)
@@ -109,6 +111,7 @@ class Places:
         locations, details_of = self._details.locations, self._details.of
         shown = []
         for worktree, location in locations.items():
+            # A worktree `matters` if it has losses, questions, agents' uncommitted work, or a branch that is ahead.
             if worktree in in_use or details_of(worktree).matters or location.root in self._conflicts:
                 shown.append(worktree)
         repositories = {locations[worktree].repository for worktree in shown} - {""}
@@ -122,6 +125,7 @@ class Places:
         """Return the live claims, either of all worktrees or of the worktree whose id is ``only``."""
         if only:
             return self._state.live_in(("", only), self._now)
+        # The claims that other hubs have granted to this hub's agents.
         elsewhere = (claim for _, claim in self._leases.own(self._now))
         return (claim for claim in chain(self._state.claims.values(), elsewhere) if claim.live(self._now))
 
@@ -233,10 +237,12 @@ class Places:
             task=state.task,
             state=state.state,
             work=_work(details.work.get(name, Summary())),
+            # When the agent was last seen, rounded down to the minute.
             seen=int(self._seen.get(tree, {}).get(name, 0.0)) // 60 * 60 or None,
             waits=waits,
             wanted=sorted(waiting_for_this_agent),
             asks=[Ask(call.id, int(call.at)) for call in details.asking if call.agent == name],
+            # A `notice` comes from the hub itself, and is not counted.
             messages=sum(not message.notice for message in self._state.mail.box(mailbox)),
         )
         return needs_you.with_needs(agent, self._items, self._root(tree[1]))

@@ -134,6 +134,7 @@ class Overview:
         ``ahead`` is the number of seconds that converts such a time to the wall clock.
         """
         reader = Reader(self._details.person)
+        # `over` has the periods that have ended, and `held` those that still last.
         holdings = chain(self._day.over, self._day.held.values())
         recent = [held for held in holdings if held.ended is None or held.ended > since]
         spans = []
@@ -221,6 +222,7 @@ class Overview:
                 # worktree just because it appears in the overview.
                 if details.branch and details.branch.is_unused and not details.work:
                     continue
+                # A worktree `matters` if it has something to show even while nobody works in it.
                 if details.matters or self._details.locations[worktree].root in conflicting:
                     self._checkouts.note_viewed(worktree, time.time())
 

@@ -25,27 +25,27 @@ def current(
     """List the running waits and the recent refusals. Remove from ``day`` the refusals that no longer count."""
     now = hub.now()
     blocked = waiters.current()
-    waiting_agents = {wait.agent for wait in blocked}
-    for (agent, task), wait in list(day.waits.items()):
+    waiting_agents = {refusal.agent for refusal in blocked}
+    for (agent, task), refusal in list(day.waits.items()):
         claim = hub.state.live(task, now) or leases.get(task, now)
-        is_held = claim is not None and claim.owner == wait.owner
+        is_held = claim is not None and claim.owner == refusal.owner
         # If the agent started to wait after the refusal, the wait replaces the refusal. Otherwise the old refusal would
         # show up again when the waiting process is killed.
-        is_replaced = agent in waiting_agents or waiters.may_have_waited_since(agent, wait.at)
-        if not is_held or is_replaced or _has_moved_on(agent, wait, checkouts, now):
+        is_replaced = agent in waiting_agents or waiters.may_have_waited_since(agent, refusal.at)
+        if not is_held or is_replaced or _has_moved_on(agent, refusal, checkouts, now):
             del day.waits[agent, task]
             continue
-        since = int(wait.at + clock_ahead(hub))
+        since = int(refusal.at + clock_ahead(hub))
         blocked.append(
-            RunningWait(agent=agent, holder=wait.owner, paths=wait.paths, since=since, worktree=wait.worktree)
+            RunningWait(agent=agent, holder=refusal.owner, paths=refusal.paths, since=since, worktree=refusal.worktree)
         )
     return blocked
 
 
-def _has_moved_on(agent: str, wait: Wait, checkouts: CheckoutMemory, now: float) -> bool:
+def _has_moved_on(agent: str, refusal: Wait, checkouts: CheckoutMemory, now: float) -> bool:
     """Return true if the refusal is too old to count, or the agent has edited a file in that worktree since."""
-    if wait.at < now - _AFTER_REFUSAL_S:
+    if refusal.at < now - _AFTER_REFUSAL_S:
         return True
     # Convert from the hub's lease clock to the wall clock.
-    refused_at = wait.at + time.time() - now
-    return bool(checkouts.activity(("", wait.worktree)).edited_since(agent, refused_at, made_until=refused_at))
+    refused_at = refusal.at + time.time() - now
+    return bool(checkouts.activity(("", refusal.worktree)).edited_since(agent, refused_at, made_until=refused_at))

@@ -29,6 +29,7 @@ def run(undoing: Undoing, repository: str, undo_id: str) -> ActionReply:
         return ActionReply("done", "The changes are back", [wording.files(redone.paths)], commands=commands)
     details = [f"{repo_paths.show(file.path)}: {texts.safe(file.why, most=None)}." for file in redone.blocked]
     commands = []
+    # `first` is the id of a later undo that changed a blocked file, and has to be reversed first.
     if later := undos.get(redone.first):
         label = "First redo the later undo:"
         if later.turns:

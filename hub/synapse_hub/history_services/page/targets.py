@@ -66,6 +66,7 @@ class UndoTarget(NamedTuple):
         if self.file is None or self.hunk is None:
             return False
         (lines,) = self.request.lines
+        # `chooses` is true if the change overlaps the clicked lines.
         if change.path != lines.path or not lines.chooses(change):
             return True
         for other in self.file.hunks:

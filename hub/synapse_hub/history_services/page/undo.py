@@ -104,8 +104,10 @@ def _explain_and_offer(
         ]
     if _would_work(plan):
         return ActionReply("refused", "Some of this may be yours"), [UndoOption(request, "Undo all of it?", "", plan)]
+    # `plan.left` lists the changes that cannot be undone, each with its reason.
     if plan.left or not request.turn:
         alternatives = ways_on.find(work, request, plan, attempt)
+        # `alone` is a forced undo, which is offered if the only obstacles are changes on adjacent lines.
         options = [option for option in (wording.undo_to_confirm(alternatives), alternatives.alone) if option]
         return wording.refusal(work, target, plan, alternatives), options
     turn = turn_review.find(work.store, request.writer, request.turn)

@@ -30,6 +30,7 @@ def result(work: Work, target: UndoTarget, request: UndoRequest, outcome: UndoRe
     if not outcome.done:
         return ActionReply("refused", "Nothing was undone", _reasons(request, outcome))
     what = _name_changes(work, request, outcome)
+    # `outcome.changes` lists the chosen hunks, if only some were chosen.
     if outcome.changes:
         text, details = f"Undid the change at {_places(outcome)}", [f"It was a part of {what}."]
     elif request.pathspecs:
@@ -37,6 +38,7 @@ def result(work: Work, target: UndoTarget, request: UndoRequest, outcome: UndoRe
             f"Undid the changes in {files(ways_on.changed_paths(outcome))}",
             [f"They were a part of {what}."],
         )
+    # The undo has kept the changes that are only probably the writer's.
     elif request.only_sure:
         text, details = f"Undid a part of {what}", [files(ways_on.changed_paths(outcome))]
     else:
@@ -63,6 +65,7 @@ def refusal(work: Work, target: UndoTarget, plan: UndoResult, found: UndoOptions
         words = ["comment", "--to", request.writer, f"./{first.path}:{first.line}", found.comment]
         commands.append(("Or ask the agent to take it out:", _command(target, *words)))
     details = _reasons(request, plan)
+    # `alone` is a forced undo, which is offered if the only obstacles are changes on adjacent lines.
     if found.alone:
         details.append("The changes may only be neighbours. Check the patch before you undo this turn alone.")
     if undo_to_confirm(found) or found.alone:
@@ -106,7 +109,7 @@ def _remarks(target: UndoTarget, request: UndoRequest, outcome: UndoResult) -> l
     remarks = [f"Not undone: {reason}" for reason in _reasons(request, outcome)]
     # Offer a command for the changes that were left because they may be the user's. Do not offer it after the undo of
     # one hunk (`outcome.changes`), because it would undo the file's other hunks too.
-    if request.turn and not outcome.changes and any(place.why == "doubtful" for place in outcome.left):
+    if request.turn and not outcome.changes and any(kept.why == "doubtful" for kept in outcome.left):
         words = ["undo", request.writer, "--turn", str(request.turn), "--with-doubtful"]
         if request.pathspecs:
             words += ["--", *request.pathspecs]

@@ -172,7 +172,8 @@ def _pairs(given: Arguments, directory: str, disk: Disk, *, parents: bool = Fals
     """Pair each source operand with its destination. ``parents`` is true for ``cp --parents``."""
     sources = [*given.operands]
     target_option = given.value("t", "target-directory")
-    # A single unknown word may expand to both a source and a destination.
+    # `target_option` is '' if `-t` is not given, and None if its value is unknown. A single unknown word may expand to
+    # both a source and a destination.
     if target_option == "" and len(sources) < 2:
         yield from [_Pair("", "", "")] if None in sources else []
         return

@@ -99,6 +99,7 @@ def _written(
 
 def _remove(words: list[Word], directory: str, disk: Disk) -> Iterator[FileChange]:
     given = arguments(words, "")
+    # An unknown word may be `-r`.
     recursive = given.has("r", "R", "recursive") or None in given.operands
     for change in _remove_all(words, directory, disk):
         if recursive or disk.is_link(change.path) or not os.path.isdir(change.path):
@@ -163,6 +164,7 @@ def _in_place(files: list[Word], suffix: Word, directory: str, disk: Disk) -> It
     for change in _written("edits", files, directory, disk):
         if not change.path:
             yield change
+        # `disk.uncertain` means that an earlier command may have created the file without our knowing.
         elif (
             os.path.isfile(change.path) or disk.is_new(change.path) or (disk.uncertain and not disk.exists(change.path))
         ):
@@ -208,6 +210,7 @@ def _curl(words: list[Word], directory: str, disk: Disk) -> Iterator[FileChange]
 
 def _wget(words: list[Word], directory: str, disk: Disk) -> Iterator[FileChange]:
     target = arguments(words, "O output-document").value("O", "output-document")
+    # Without `-O`, the name of the file is unknown (None).
     return _written("overwrites", [None if target == "" else target], directory, disk)
 
 
