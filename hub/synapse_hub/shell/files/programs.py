@@ -21,6 +21,7 @@ from synapse_hub.shell.launchers.wrappers import SHELLS, script_of
 from synapse_hub.shell.model.command import ShellCommand, Word, joined
 from synapse_hub.shell.model.options import arguments
 
+# Which files a command may write. "untracked" is for tests and checks, which write caches and reports.
 Writes = Literal["nothing", "untracked", "anything"]
 
 
@@ -41,6 +42,7 @@ READERS = _names(
     "shasum shift shopt sleep ss stat strings sw_vers sync tac tail test tokei top tput tr trap tree true tty type "
     "ulimit umask uname uniq unset uptime wait wait-on wc whereis which whoami xxd yes zcat"
 )
+# These programs can send a signal to a process.
 SIGNALLERS = _names("fuser kill killall pkill")
 # These programs start other commands, which the parser lists separately.
 _STARTERS = ("eval", "xargs")
@@ -117,6 +119,7 @@ def writes_besides(command: ShellCommand) -> Writes:
     """Return which files the command may write, besides those in its `ShellCommand.changes`."""
     if any(not change.path for change in command.changes):
         return "anything"
+    # `stays_inside` is true for a command that `synapse-git alone` confines to a private copy of the checkout.
     if not command.words or _writes_only_changes(command) or private_copies.stays_inside(command):
         return "nothing"
     return "untracked" if _only_checks(command.words) or git_verb(command) == "push" else "anything"

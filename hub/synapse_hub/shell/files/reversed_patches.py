@@ -98,14 +98,15 @@ def _patch_files(command: ShellCommand, directory: str, named: Sequence[Word]) -
 def source_of(command: ShellCommand, earlier: Sequence[ShellCommand]) -> ShellCommand | None:
     """Return the earlier command whose diff ``command`` applies, through a pipe, a file or a variable."""
     applied = application(command)
+    # An input of several lines is a here-document, so the patch is written in the command line itself.
     if applied is None or any("\n" in text for text in command.input):
         return None
     for index in reversed(range(len(earlier))):
-        writer = earlier[index]
-        if any(change.path in applied.files for change in writer.changes):
+        candidate = earlier[index]
+        if any(change.path in applied.files for change in candidate.changes):
             # For `git diff >a.patch`, the parser lists the redirection first and `git diff` after it. So include the
             # next command, which may also be the last stage of a pipeline.
-            return _last_diff(earlier[: index + 2], writer.input)
+            return _last_diff(earlier[: index + 2], candidate.input)
     diff = _last_diff(earlier, command.input)
     # The patch comes from a file that no redirection has written. The diff is its source only if it has `--output`.
     if diff and applied.files and not command.input:
@@ -119,6 +120,7 @@ def _last_diff(commands: Sequence[ShellCommand], reader_input: Sequence[str]) ->
     ``reader_input`` is the `ShellCommand.input` of the command that reads the diff. If the diff is piped in, that input
     includes the diff command's arguments. So if the input is known, only a command with those arguments matches.
     """
+    # Stream names and the formats of `printf` say nothing about which command has printed the diff.
     is_known = bool({*reader_input} - {*_STREAMS, "%s", "%s\\n"})
     for command in reversed(commands):
         if _prints_diff(command) and (not is_known or all(word in reader_input for word in command.words[1:] if word)):

@@ -2,7 +2,13 @@
 
 An effect is something that could harm another agent's work, such as `Discards` for ``git reset --hard``. The effects
 are defined in `model.effects`. If the answer depends on the repository, a conditional effect such as `IfPath` leaves
-the decision to a later step.
+the decision to a later step. These forms are easy to misread:
+
+- ``Stages()`` without pathspecs stages something that the command does not show.
+- ``Keeps(revision, ref)`` points a branch or tag at a revision. With an empty revision, it deletes the ref.
+- ``MovesBranch(branch, to)`` moves a branch by force. With an empty ``to``, it deletes the branch by force.
+- ``Requires(state)`` is a precondition, without which Git refuses the command.
+- ``ForgetsMerge()`` silently ends a merge, cherry-pick or revert that is waiting to be committed.
 
 Start at `git_step`. `_VERBS` has a function for each "verb" (Git subcommand). An operand is None if its value cannot be
 known before the command runs.
@@ -73,6 +79,7 @@ def git_step(command: ShellCommand) -> Step:
     git_call = invocation(command)
     if git_call.verb == "" or git_call.verb in HARMLESS_VERBS:
         return Step(f"git {git_call.verb}", git_call.directory, ())
+    # `elsewhere` means that the command uses a git dir other than the checkout's own.
     if git_call.verb is None or git_call.elsewhere:
         return Step("git", git_call.directory, (Unknown(may_discard=git_call.verb is None),))
     if git_call.verb not in _VERBS:
@@ -222,6 +229,7 @@ def _remove(words: GitWords) -> Effects:
     if words.has("cached"):
         yield Unstages(words.pathspecs())
     else:
+        # An empty revision means that the files are only removed.
         yield Discards(words.pathspecs(), submodules="too", revision="")
     yield Stages(named=words.named_files())
     if not words.has("cached", "f", "force"):
@@ -243,6 +251,7 @@ def _move(words: GitWords) -> Effects:
         tuple(sources), moved_to=target if is_into_directory else os.path.dirname(target), new_names=new_names
     )
     for new_name in new_names:
+        # Without `--force`, Git overwrites nothing, so the write is marked as `in_place`.
         yield Writes(new_name, not words.has("f", "force"))
     yield Stages(named=(*sources, target))
 
@@ -276,6 +285,7 @@ def _apply(words: GitWords) -> Effects:
 def _stash(words: GitWords) -> Effects:
     verb = words.subcommand or "push"
     if verb in ("push", "save"):
+        # If the word `push` is given, the pathspecs start after it.
         pathspecs = words.pathspecs(bool(words.subcommand)) if verb == "push" else ()
         options = _stash_options(words)
         if words.has("a", "all"):
@@ -343,10 +353,10 @@ def _checkout(words: GitWords) -> Effects:
         options=_restore_options(words),
     )
     options_with_source = _restore_options(words, words.operands[:1], staged=True)
-    overwrites = Discards(
+    overwrite_files = Discards(
         words.pathspecs(1), submodules=submodules, options=options_with_source, revision=words.revision(0)
     )
-    restore_from_commit = (overwrites, Stages())
+    restore_from_commit = (overwrite_files, Stages())
     if words.has("b", "B", "orphan", "detach"):
         yield from _switch(words)
     elif words.separated and words.pathspecs(words.before_separator):
@@ -599,6 +609,7 @@ def _push(words: GitWords) -> Effects:
         return
     remote = words.revision(0)
     forced = words.has("f", "force", "force-with-lease", "mirror")
+    # Without a refspec, HEAD is pushed to Git's default branch, for which an empty name stands.
     for refspec in [word or "HEAD" for word in words.operands[1:]] or ["HEAD:"]:
         source, colon, branch = refspec.removeprefix("+").partition(":")
         branch = (branch if colon or source in _HEAD_NAMES else source).removeprefix("refs/heads/")

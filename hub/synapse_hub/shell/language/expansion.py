@@ -177,6 +177,7 @@ def _token(kind: str, text: str, shell: Shell, *, quoted: bool) -> Iterator[_Pie
         yield from _values([shell.substitute(re.sub(r"\\([\\`$])", r"\1", text))], quoted=quoted)
     elif kind == "ansi":
         yield from _values([unescaped(text)], quoted=True)
+    # A backslash before a newline only continues the line, and adds no piece.
     elif kind != "escaped" or text != "\n":
         yield _Piece(text.partition("\0")[0], "bare" if kind == "text" and not quoted else "quoted")
 

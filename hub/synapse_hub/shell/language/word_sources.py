@@ -30,6 +30,7 @@ class WordSources:
         """Return the bit mask of ``commands``, their sources, and the sources of the variables in ``words``."""
         sources = 0
         for command in commands:
+            # An entry without words is a redirection, which prints nothing.
             if command.words:
                 sources |= command.sources | 1 << command.order.number
         for word in words if self._variables else ():

@@ -119,6 +119,7 @@ def seen_from_original(step: Step, command: ShellCommand) -> Step:
 
 def _in_original(revision: str, command: ShellCommand) -> str:
     """Rewrite a revision such as ``HEAD~2`` for the original checkout, whose HEAD may be a different commit."""
+    # `command.head` is the revision that names the new worktree's HEAD in the original checkout.
     if relative := re.fullmatch(r"(?:HEAD|@)([~^].*|)", revision):
         return command.head + relative[1]
     return revision
