@@ -53,6 +53,7 @@ def find(call: RunningCall, here: Checkout, base: str) -> PublishTarget | None:
     base_ref = _tracking_ref(base, here) if base else ""
     if any(branch.ref == base_ref for branch in _pushed(after_update, here)):
         return PublishTarget(root, common_dir, base_ref)
+    # The launchers are the words of a command's wrappers, such as `synapse-git alone`.
     after_tests = list(dropwhile(lambda command: "alone" not in command.launchers, commands))
     if not any(_is_tested_commit(command, here) for command in after_tests):
         return None
@@ -94,6 +95,7 @@ def _pushed(commands: Iterable[ShellCommand], here: Checkout) -> Iterator[Remote
             upstream = remotes.upstream(here.root, current)
             candidates += [current, upstream.name] if upstream else [current]
         for name in candidates:
+            # An update without a source deletes the branch.
             is_sent = any(update.source for update in settings.updates(push, remote, name))
             if is_sent:
                 yield RemoteBranch(remote, name)

@@ -54,12 +54,14 @@ def enforce(sources: WorkSources, agent: str, findings: Iterable[Finding]) -> No
         return  # nothing needs approval, so the running call need not be looked up
     approval = ApprovalWithinCall(sessions.env, agent)
     decision, for_agent = decide(collected, can_confirm=approval.can_confirm), reader(sessions, agent)
+    # `FINAL` is a refusal that no approval overrides.
     if decision.verdict is Permission.FINAL:
         raise Denied(explanations.explain(decision, for_agent))
     items = questions.of(decision, for_agent, partial(shown_contents.added_to, sources, agent))
     if all(map(approval.has_yes, items)):
         return
     explanation = explanations.explain(decision, for_agent)
+    # With `CONFIRM`, the call is just refused this time. The user is asked only if the agent repeats it.
     if decision.verdict is Permission.CONFIRM:
         how_to_approve = approval.offer(items, explanations.who_is_idle(decision))
     else:

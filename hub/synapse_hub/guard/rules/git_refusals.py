@@ -39,6 +39,7 @@ from synapse_hub.shell.model.effects import (
     Writes,
 )
 
+# The relations to work that somebody other than the agent or Git has written.
 _OTHERS = tuple(relation for relation in Relation if relation not in (Relation.OWN, Relation.GIT))
 # These effects change neither the files, nor the index, nor an operation in progress.
 _IRRELEVANT_EFFECTS = (MovesBranch, ForcePushes, Pushes, PrunesWorktrees, Signals, Keeps, Configures, Requires)
@@ -56,6 +57,7 @@ def correction(ctx: CheckContext, step: Step) -> Correction | None:
     else:
         return None
     words = tuple(word for word in step.words if word is not None)
+    # Suggest the corrected command only if all its words are known, and the option can go at the end.
     if not words or words != step.words or "--" in words:
         return Correction(option)
     return Correction(option, (*words, option))
@@ -64,6 +66,7 @@ def correction(ctx: CheckContext, step: Step) -> Correction | None:
 def _fails_requirement(ctx: CheckContext, step: Step) -> bool:
     """Return true if the step's precondition (`Requires`) will be false, even after the earlier steps have run."""
     required = next((effect for effect in step.effects if isinstance(effect, Requires)), None)
+    # A step that stashes the changes itself, as with an autostash, is not predicted to fail.
     if not required or any(isinstance(one, Discards) and one.source == "stash" for one in step.effects):
         return False
     removed = [path for effect in step.effects if isinstance(effect, Removes) for path in effect.paths]
@@ -135,7 +138,9 @@ def _obstacles(here: Checkout, required: Requires) -> dict[str, str]:
     listed = listed_paths(here.root, "status", "--porcelain", "-z", "--no-renames", "--ignore-submodules", *untracked)
     statuses = {line[3:]: line[:2] for line in listed}
     if required.state == "unmodified files":  # `git rm` does not object to files that are missing or in conflict
-        return {path: letters for path, letters in statuses.items() if letters in (" M", "M ", "MM", "A ", "AM")}
+        return {
+            path: status_code for path, status_code in statuses.items() if status_code in (" M", "M ", "MM", "A ", "AM")
+        }
     return statuses
 
 
@@ -147,7 +152,7 @@ def _cleared(ctx: CheckContext, here: Checkout, obstacles: dict[str, str]) -> se
             case Stages(specs) | Unstages(specs) | Discards(specs):
                 cleared.update(pathspecs.matching(here, step.directory, specs, obstacles))
             case Commits(only=False):
-                cleared.update(path for path, letters in obstacles.items() if letters[0] not in " ?")
+                cleared.update(path for path, status_code in obstacles.items() if status_code[0] not in " ?")
     for effect in (effect for step in ctx.earlier for effect in step.effects):
         match effect:
             case Writes(path):

@@ -28,6 +28,7 @@ def changed(ctx: CheckContext, here: Checkout, effect: Configures) -> Iterator[F
     A `Setting` leads to a refusal. A `Question` means that the user is asked.
     """
     values = {entry.scope: entry.value for entry in project_hooks.settings(here)}
+    # `effect.file` is the scope that the command writes. A value of None is either unset or unknown.
     is_known = effect.file in _SCOPES and (effect.unsets or effect.value is not None)
     if is_known and values.get(effect.file) == effect.value:
         # The command changes nothing in this scope. But pre-commit advises unsetting the key as long as any value is

@@ -113,6 +113,7 @@ def _stash_entries(ctx: CheckContext, here: Checkout, effect: TakesStash) -> set
 
 def _facts(ctx: CheckContext, step: Step, effect: Effect) -> Iterator[Fact]:
     """Yield the facts for one effect. An effect that has no case here is an error, for mypy and at run time."""
+    # `resolve.definite_steps` must already have replaced these effects.
     if isinstance(effect, Unsettled):
         raise AssertionError(f"{effect} was not settled")
     if isinstance(effect, InCheckout):
@@ -202,6 +203,7 @@ def _in_checkout(  # noqa: C901 - one case for each effect
 def _given_up(ctx: CheckContext, here: Checkout, effect: GivesUp) -> Iterator[Fact]:
     yield from git_dir_lookups.operation(ctx, here, gives_up=True)
     yield from file_lookups.given_up(ctx, here, effect)
+    # `rewinds` means that the commits which the operation has made so far are dropped.
     if effect.rewinds and rebase_key(here.git_dir):
         yield from unbranched_commits.aborted(ctx, here)
     elif effect.resets == "tracked":
@@ -209,6 +211,7 @@ def _given_up(ctx: CheckContext, here: Checkout, effect: GivesUp) -> Iterator[Fa
 
 
 def _configured(ctx: CheckContext, here: Checkout, effect: Configures) -> Iterator[Fact]:
+    # The scope "command" is a setting for this command only, as with `git -c`.
     if effect.scope == "command":
         if effect.key == "core.hookspath":
             yield Setting(effect, others=any(ctx.at_work(here)))

@@ -31,7 +31,7 @@ def signalled(ctx: CheckContext, directory: str, effect: Signals) -> Iterator[Si
     if not ctx.home and not ctx.sessions.places_of(caller):
         return  # the session has never worked in a guarded checkout
     live = [session for session in ctx.sessions.known() if not session.is_over()]
-    programs = {session.pid for session in live}
+    agent_program_pids = {session.pid for session in live}
     foreign, own = [], []
     for process in process_search.targets(effect, directory):
         with suppress(psutil.Error, OSError):
@@ -40,8 +40,11 @@ def signalled(ctx: CheckContext, directory: str, effect: Signals) -> Iterator[Si
             elif process.status() != psutil.STATUS_ZOMBIE:
                 owners = _owners(process, live, caller)
                 if owners and caller not in owners:
+                    # Owners are ordered by how well their work is protected, so this picks the best protected one.
                     holder = max(map(ctx.holder, owners))
-                    foreign.append(ForeignProcess(process.pid, process.name(), holder, process.pid in programs))
+                    foreign.append(
+                        ForeignProcess(process.pid, process.name(), holder, process.pid in agent_program_pids)
+                    )
                 elif owners == {caller} and process.pid != ctx.sessions.pid_of(ctx.agent) and not _is_hook(process):
                     own.append(process.pid)
     yield SignalledProcesses(tuple(foreign), tuple(own))

@@ -4,7 +4,9 @@ For example, Ana runs ``git reset --hard HEAD~1`` after Ben has committed on the
 checks one kind of command, and yields a `DroppedCommits` fact if somebody loses a commit.
 
 ``line`` is the state of the refs after the earlier commands of the same command line. ``holders`` are arguments for
-``git rev-list`` that select all commits that stay reachable. All functions may raise `CheckoutError`.
+``git rev-list`` that select all commits that stay reachable. A `Tip` may be a commit that the command line has yet to
+make, and its ``contents`` are the existing commits whose changes it contains. A branch's "present name" is its name
+before the command line runs. All functions may raise `CheckoutError`.
 """
 
 from __future__ import annotations
@@ -30,6 +32,7 @@ from synapse_hub.shell.model.effects import CutsOut, Keeps, Rewrites
 
 def by_reset(ctx: CheckContext, here: Checkout, line: LineRefs, target: Tip) -> Iterator[Fact]:
     """Check a hard reset. ``target`` is an unknown commit if the command line has yet to fetch it."""
+    # HEAD is detached.
     if not line.current:
         if not operations.is_rebasing(here.git_dir):
             yield from unbranched_commits.left_behind(ctx, here, target.commit)

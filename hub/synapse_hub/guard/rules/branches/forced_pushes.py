@@ -1,6 +1,9 @@
 """Find whose commits are lost when a push overwrites or deletes a branch on a remote.
 
 `pushed` predicts the push before the command line runs. `overwritten` does the check, given the old and new commits.
+
+``line`` is the predicted state of the refs after the earlier commands of the same command line. ``holders`` are
+arguments for ``git rev-list`` that select all commits that stay reachable.
 """
 
 from __future__ import annotations
@@ -36,6 +39,7 @@ def pushed(ctx: CheckContext, here: Checkout, effect: ForcePushes) -> Iterator[F
     default = "" if effect.branch or effect.remote else line.present.push_ref(current)
     old = line.find(default or f"{FETCHED}{remote}/{branch}").commit
     new = _pushed_commit(ctx, line, effect.source)
+    # An empty source deletes the branch.
     if old and (new or not effect.source):
         yield from overwritten(ctx, here, remote, branch, old, new)
 
@@ -43,9 +47,11 @@ def pushed(ctx: CheckContext, here: Checkout, effect: ForcePushes) -> Iterator[F
 def _pushed_commit(ctx: CheckContext, line: LineRefs, source: str) -> str:
     """Return the existing commit to check in place of what a push of ``source`` will send, or '' if there is none."""
     tip = line.find(source)
+    # Give up after a step whose result cannot be predicted, such as a pull, a rebase or an unknown switch.
     if not tip.commit or not tip.is_exact or not line.is_certain:
         return ""
     runs_script = any(isinstance(effect, Unknown) for step in ctx.earlier for effect in step.effects)
+    # Only a commit that the command line has yet to make has a `parent`.
     if not tip.parent and not runs_script:
         return tip.commit
     # The command line makes new commits before the push, or runs a script that may. Those commits may bring back what

@@ -33,6 +33,7 @@ def landed(ctx: CheckContext, here: Checkout, directory: str, effect: Lands) -> 
     name = effect.names[0] if len(effect.names) == 1 else None
     if effect.rebase:
         return _rebased(ctx, here, name)
+    # The operand names an upstream branch, so this `land` acts as a pull.
     if name and (pull := selection.pull(here, branches.read(here), name)):
         return _pulled(ctx, here, pull)
     return _landed_branches(ctx, here, directory, effect, name)
@@ -56,10 +57,12 @@ def _landed_branches(
     if is_foreseeable and by_pr and not remotes.names(here.common_dir):
         return
     agent = _applicant(ctx, here)
+    # Each `against_…` function returns a reason why the user must approve, if there is one.
     request_reason = permission.against_request(here, request) or permission.against_branches(
         here, request, chosen, agent
     )
     meant_branches = permission.meant_branches(here, request, chosen)
+    # `into` says whether `--into` is given. `base` is its value, or '' if that is unknown.
     is_base_known = bool(effect.base) or not effect.into
     base_of = partial(_remote_base if by_pr else _local_base, here, effect.base)
     inherited_reason, inherited = permission.against_inherited(
@@ -133,6 +136,7 @@ def _may_any_land(
 def _is_blocked(ctx: CheckContext, here: Checkout, branch: Branch, main: Branch) -> bool:
     """Return true if files, commits or claims keep ``branch`` from landing on ``main``. Return false if unsure."""
     try:
+        # A branch's `root` is the worktree that has it checked out, or '' if there is none.
         there = ctx.checkout(main.root) if main.root else here
         if there is None or certain_failures.is_blocked(there, branch, main):
             return True
@@ -162,8 +166,12 @@ def _chosen(here: Checkout, directory: str, effect: Lands, request: permission.L
         return []
     known = branches.read(here)
     try:
-        lines = mainlines.read(here.common_dir)
-        main = lines.main.name if request.pull_request and lines.main else lines.required_local_main()
+        main_branches = mainlines.read(here.common_dir)
+        main = (
+            main_branches.main.name
+            if request.pull_request and main_branches.main
+            else main_branches.required_local_main()
+        )
         chosen = [selection.named(known, name, directory) for name in effect.names if name is not None]
         if not effect.names:
             chosen = [known[selection.own_branch(here, known, main)]]

@@ -27,6 +27,7 @@ def predict(ctx: CheckContext, here: Checkout, merge: Merges) -> tuple[str, ...]
 
     Objects that a partial clone lacks count as not fetched. Edits that the command line itself makes are not known.
     """
+    # The refs as the earlier commands of the command line will leave them.
     line = ctx.expected_refs(here)
     sources = [line.planned(name) for name in merge.revisions]
     onto = line.head.revision or "HEAD"
@@ -68,8 +69,10 @@ def _committed_paths(ctx: CheckContext, here: Checkout, changed: Collection[str]
         for effect in step.effects:
             if isinstance(effect, Stages):
                 staged.update(pathspecs.matching(here, step.directory, effect.pathspecs, not_discarded))
+            # `reapplied_after` is set for an autostash, whose changes come back.
             elif isinstance(effect, Discards) and not effect.reapplied_after:
                 not_discarded.difference_update(file_lookups.discarded_files(ctx, here, step.directory, effect))
+        # `synapse-git commit` commits the agent's own files, whatever is staged.
         if step.name == OWN_COMMIT:
             committed |= own & not_discarded
         elif any(isinstance(effect, Commits) for effect in step.effects):

@@ -37,6 +37,7 @@ def _of_somebody_else(ctx: CheckContext, here: Checkout) -> Iterator[MainAmend]:
     # made.
     line = ctx.refs(here)
     commit = line.head.commit
+    # Skip a HEAD that the command line has yet to commit (it then has a `parent`), or that cannot be predicted.
     if not commit or line.head.parent or not line.head.is_exact or not line.is_certain:
         return
     maker = ctx.maker(here, "commit", commit)
@@ -63,6 +64,7 @@ def _of_own(ctx: CheckContext, here: Checkout) -> Iterator[PushedAmend]:
     """Find an amend of the agent's own pushed commit, if a pull follows or the agent may not know of the push."""
     line = ctx.expected_refs(here)
     commit = line.head.commit
+    # Skip a detached HEAD, and one that the command line has yet to commit or that cannot be predicted.
     if not line.current or not commit or line.head.parent or not line.head.is_exact:
         return
     upstream = remotes.upstream(here.common_dir, line.current)

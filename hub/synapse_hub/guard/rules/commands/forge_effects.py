@@ -46,15 +46,16 @@ def as_git_effects(step: Step, effect: EndsPullRequest | ResetsToRemote, earlier
         return
     root = layout.root_around(step.directory)
     git_dir = checkout.at(root)
+    # Predict the refs as the earlier commands will leave them.
     steps = RefSteps(LineRefs(PresentRefs(root, git_dir), {}))
     for before in earlier:
         if before.directory and layout.root_around(before.directory) == root:
             steps.apply(before)
-    lines = mainlines.read(checkout.shared(git_dir))
+    main_branches = mainlines.read(checkout.shared(git_dir))
     if isinstance(effect, ResetsToRemote):
-        yield from _reset(effect, lines, steps.refs)
+        yield from _reset(effect, main_branches, steps.refs)
     else:
-        yield from _deletion(effect, lines, steps.refs, git_dir)
+        yield from _deletion(effect, main_branches, steps.refs, git_dir)
 
 
 def other_worktrees(git_dir: str) -> dict[str, str]:
@@ -79,12 +80,12 @@ def may_have_pull_request(lines: Mainlines, refs: LineRefs, branch: str) -> bool
     return any(refs.ref(f"{FETCHED}{remote}/{branch}") for remote in lines.remotes)
 
 
-def _deletion(effect: EndsPullRequest, lines: Mainlines, refs: LineRefs, git_dir: str) -> Iterator[Effect]:
+def _deletion(effect: EndsPullRequest, main_branches: Mainlines, refs: LineRefs, git_dir: str) -> Iterator[Effect]:
     """Yield the effects of deleting a pull request's branch.
 
     The command switches away from the branch or removes its worktree, and then deletes it like ``git branch -D``.
     """
-    branch = _selected(effect.branch, lines, refs)
+    branch = _selected(effect.branch, main_branches, refs)
     if not branch:
         # The branch is unknown. An earlier switch is checked separately, and the check after the call sees what was
         # deleted.
@@ -97,22 +98,22 @@ def _deletion(effect: EndsPullRequest, lines: Mainlines, refs: LineRefs, git_dir
     yield MovesBranch(branch)
 
 
-def _reset(effect: ResetsToRemote, lines: Mainlines, refs: LineRefs) -> Iterator[Effect]:
+def _reset(effect: ResetsToRemote, main_branches: Mainlines, refs: LineRefs) -> Iterator[Effect]:
     """Yield the effects of ``git reset --hard`` for the current branch, or of ``git branch --force`` for another."""
-    branch = _selected(effect.branch, lines, refs) if effect.branch else lines.local_main
+    branch = _selected(effect.branch, main_branches, refs) if effect.branch else main_branches.local_main
     is_current = bool(branch) and branch == refs.current
     if is_current or effect.checks_out:
         yield Discards()
     if branch:
-        fetched = (f"{remote}/{branch}" for remote in (*_PREFERRED_REMOTES, *lines.remotes))
+        fetched = (f"{remote}/{branch}" for remote in (*_PREFERRED_REMOTES, *main_branches.remotes))
         target = next((name for name in fetched if refs.ref(FETCHED + name)), UNKNOWN_REVISION)
         yield Rewinds(target, with_content=True) if is_current else MovesBranch(branch, target)
 
 
-def _selected(named: str, lines: Mainlines, refs: LineRefs) -> str:
+def _selected(named: str, main_branches: Mainlines, refs: LineRefs) -> str:
     """Return the branch that a command means, or '' if that is unknown. An empty ``named`` means the current branch."""
     if named not in ("", UNKNOWN_REVISION):
         return named
     if not refs.is_certain or refs.current == UNKNOWN_REVISION:
         return ""
-    return refs.current if not named or may_have_pull_request(lines, refs, refs.current) else ""
+    return refs.current if not named or may_have_pull_request(main_branches, refs, refs.current) else ""
