@@ -34,6 +34,7 @@ def lacks_only_trust(program: AgentProgram, path: str, root: str, env: Mapping[s
 
     That is the usual state just after an installation.
     """
+    # Only an agent that asks the user to trust hooks has a `trust_file`, in which it records that trust.
     return bool(program.trust_file) and not _why_switched_off(program, path, root, env)
 
 
@@ -42,6 +43,7 @@ def _why_switched_off(program: AgentProgram, path: str, root: str, env: Mapping[
     for variable in program.off_variables:
         if env.get(variable, "").lower() in ("1", "true", "yes", "on"):
             return f"{variable} is set in your environment. Unset it"
+    # Such an agent gets a script instead of JSON entries, so the checks below do not apply.
     if program.script:
         return ""
     if unsupported := _unsupported_syntax(program, _text(path)):
@@ -75,7 +77,8 @@ def may_be_trusted(program: AgentProgram, path: str, env: Mapping[str, str]) -> 
         with open(f"{program.directory(env)}/{program.trust_file}", "rb") as file:
             return program.trust_key.encode() in file.read()
     except FileNotFoundError:
-        # Hooks in an unusual place may have their settings in an unusual place too.
+        # `users` is the usual place of the user's hooks file. Hooks in an unusual place may have their settings in an
+        # unusual place too.
         return path != os.path.realpath(program.users(env))
 
 
@@ -92,6 +95,7 @@ class _SettingsFiles:
         self.all_files = [*self.user_files, *project_files, *self.managed_files]
 
     def effective(self, files: Sequence[str], *keys: str) -> tuple[str, Any]:
+        """Return the last of ``files`` that sets the nested key, and its value. Return '' and None if none does."""
         for file in reversed(files):
             value = self._parsed(file)
             for key in keys:
@@ -117,6 +121,7 @@ class _SettingsFiles:
                 import tomllib  # slow to import
 
                 return tomllib.loads(text.removeprefix("\ufeff"))
+            # An agent with `lenient_settings` restricts the JSON syntax only in its hooks file.
             if not self._program.lenient_settings and _unsupported_syntax(self._program, text):
                 return None
             return json_hooks.read(text)

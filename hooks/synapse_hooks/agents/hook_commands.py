@@ -15,6 +15,7 @@ _WAIT_TIMEOUT_S = 21 * 86_400
 def entries(program: AgentProgram) -> dict[str, list[Entry]]:
     """Return the hook entries to install for ``program``, by event."""
     wanted: dict[str, list[Entry]] = {}
+    # Both map an event to a pattern for its tools. An event in `second_entries` gets an extra entry for further tools.
     for event, tools in (*program.events.items(), *program.second_entries.items()):
         wanted.setdefault(event, []).append(program.entry(event, command(program.name, event), tools))
     for event in program.waits_after:

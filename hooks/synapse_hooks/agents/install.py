@@ -127,11 +127,12 @@ def _uninstall_recorded(path: str, env: Mapping[str, str]) -> list[dict[str, Any
     states = {name: configuration.state() for name, configuration in configurations.items()}
     names = [name for name, (state, _) in states.items() if state in _PRESENT_STATES]
     if not names:
-        # Any agent with a JSON file can tell whether the file is broken.
+        # Any agent with a JSON file can tell whether the file is broken. An agent with a `script` has no JSON file.
         reader = next(name for name, program in PROGRAMS.items() if not program.script)
         state, detail = states[reader]
         if state == "broken" and os.path.exists(path) and _names_our_hook(path):
             raise CheckoutError(detail)
+        # The file has no hooks of ours, so just delete its record.
         configurations[reader].forget()
     reports = []
     for name in names:
@@ -236,15 +237,15 @@ def _state(
     That file is '' unless the hooks come from the plugin.
     """
     state, detail = configuration.state()
-    enabling = _enabling_plugin(PROGRAMS[name], scope, root, env) if state == "missing" else ""
-    if enabling:
+    enabling_file = _enabling_plugin(PROGRAMS[name], scope, root, env) if state == "missing" else ""
+    if enabling_file:
         state, detail = "installed", "as a plugin"
         if not launcher_works(env):
             state, detail = "outdated", f"{launcher(env)} is missing or of another installation"
-    file = enabling or configuration.path
+    file = enabling_file or configuration.path
     if state == "installed" and (why := agent_settings.why_off(PROGRAMS[name], file, root, env)):
         state, detail = "off", why
-    return state, detail, enabling
+    return state, detail, enabling_file
 
 
 def _enabling_plugin(program: AgentProgram, scope: str, root: str, env: Mapping[str, str]) -> str:
@@ -261,6 +262,7 @@ def _file(name: str, scope: str, here: Directories | None, env: Mapping[str, str
     agent = PROGRAMS[name]
     if not here or scope == USER:
         return agent.users(env)
+    # `project` and `untracked` are paths relative to the checkout. Not every agent has an untracked file for one user.
     tracked, untracked = f"{here.root}/{agent.project}", f"{here.root}/{agent.untracked}"
     if scope == PROJECT or not agent.untracked:
         return tracked

@@ -34,7 +34,9 @@ class JsonHooks:
 
     def __init__(self, harness: str, left_out: Collection[str] = ()) -> None:
         self._harness = harness
+        # The top-level members, besides the hooks, that the agent requires in the file.
         self._root_members = PROGRAMS[harness].root
+        # The top-level members that the agent itself adds to the file. They do not count as the user's settings.
         self._stamps = PROGRAMS[harness].stamps
         self._wanted = hook_commands.entries(PROGRAMS[harness])
         for event in left_out:
@@ -247,6 +249,7 @@ def _cut(text: str, path: Sequence[str | int]) -> str:
     number = next(number for number, part in reversed([*enumerate(parts)]) if part.key == path[-1])
     part = parts[number]
     begin = len(text[: part.begin].rstrip())
+    # Remove the comma before the part. The first part has none, so remove the comma after it, if there is one.
     if number:
         comma = plain.rindex(",", parts[number - 1].end, part.begin)
         before, after = text[:comma] + text[comma + 1 : begin], text[part.end :]

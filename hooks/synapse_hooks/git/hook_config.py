@@ -117,6 +117,7 @@ def of_other_sides(path: str, env: Mapping[str, str]) -> list[str]:
 
 
 def _data_dir_of(included: str) -> str:
+    """Return the data directory that holds the file ``included``, directly or in a repository's own folder."""
     return re.sub(r"/repositories/[0-9a-f]+$", "", os.path.dirname(included))
 
 

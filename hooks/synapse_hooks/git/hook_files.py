@@ -52,8 +52,9 @@ EVERY: tuple[str, ...] = (
 """All hooks that Git looks for under ``core.hooksPath``. fsmonitor-watchman has a setting of its own."""
 
 _SOURCE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+# The second line of our hook is `_MARK` and the format's version. `_BEFORE` and the kept hook's path may follow.
 _MARK = b"# synapse-git hook "
-_FIRST = _MARK + b"2"
+_CURRENT_MARK = _MARK + b"2"
 _BEFORE = b" before "
 _HEAD_BYTES = 16384
 _MAX_BYTES = 16 << 20
@@ -87,7 +88,8 @@ def text(
     variables = "".join(f'\t\t${{{name}+"{name}=${name}"}} \\\n' for name in hook_protocol.VARIABLES)
     template = template.replace(b" VARIABLES ''", b" \\\n%s\t\t''" % variables.encode(), 1)
     if kept:
-        template = template.replace(_FIRST, _FIRST + _BEFORE + os.fsencode(kept), 1)
+        template = template.replace(_CURRENT_MARK, _CURRENT_MARK + _BEFORE + os.fsencode(kept), 1)
+    # The template has a line such as `kept=''` for each value. Fill those lines in.
     blanks = f"\n({'|'.join(values)})=''.*".encode()
     return re.sub(blanks, lambda blank: b"\n%s=%s" % (blank[1], quoted(values[blank[1].decode()])), template)
 
@@ -333,6 +335,7 @@ class Hook:
                 # The tool was installed both before and after us. Without us, it would have replaced its own earlier
                 # hook, and not have renamed it.
                 os.unlink(kept)
+            # The renamed copy of our hook would only run the hook that is in use anyway, so delete the copy.
             elif aside and kept == current:
                 os.unlink(self.path + suffix)
             changed = self._restore(self.path + suffix) or changed

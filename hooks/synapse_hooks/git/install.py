@@ -176,6 +176,8 @@ def install(cwd: str, env: Mapping[str, str], *, strict: bool = False, keep_unus
             configs_needing_include.insert(0, repository.config)
         written = _include(repository, configs_needing_include, strict=strict) if configs_needing_include else []
         if repository.config in configs_needing_include:
+            # Git will run the stand-ins. In .git/hooks, keep only the hooks that another side runs, and the strict
+            # hook, by which `Repository.strict` remembers the user's choice.
             strict_hook = names[-1:] if strict and not repository.shares_hooks_dir else ()
             written += _sync_hooks_dir(repository, (*strict_hook, *repository.hooks_of_other_sides()))
         else:
@@ -230,10 +232,10 @@ def _report(repository: Repository, mode: str, written: list[str]) -> dict[str, 
     chained = kept
     if mode == "include":
         chained = repository.others() + [hook.path for hook in repository.stand_ins.hooks() if hook.chained()]
-    named = repository.displaced()
+    hooks_path = repository.displaced()
     return {
         "mode": mode,
-        "silenced": named if os.path.lexists(named) and not os.path.isdir(named) else "",
+        "silenced": hooks_path if os.path.lexists(hooks_path) and not os.path.isdir(hooks_path) else "",
         "hooks_dir": repository.directory(mode),
         "written": written,
         "chained": chained,
@@ -291,7 +293,9 @@ def _include(repository: Repository, configs: Sequence[str], *, strict: bool) ->
     wanted = {*map(os.path.basename, repository.others())}
     if strict:
         wanted.add(hook_files.STRICT)
+    # Git starts the `FREQUENT` hooks very often, so they get a stand-in only if one is needed.
     names = [name for name in hook_files.EVERY if name in wanted or name not in hook_files.FREQUENT]
+    # If another repository uses the same stand-ins, as after a copy, this repository gets a directory of its own.
     own = repository.stand_ins = repository.stand_ins.for_repository(repository.common_dir)
     written = own.write(repository.common_dir, names)
     for config in configs:
@@ -341,8 +345,8 @@ def _configured(repository: Repository) -> str:
         return ""
     if hook_config.included(repository.config) not in (hook_config.configured_config(env), repository.stand_ins.config):
         return "missing"
-    here, text = hook_config.configured_directory(env), hook_files.text(env)
-    found = [hook_files.state(f"{here}/{name}", text) for name in hook_files.DECISIVE]
+    directory, text = hook_config.configured_directory(env), hook_files.text(env)
+    found = [hook_files.state(f"{directory}/{name}", text) for name in hook_files.DECISIVE]
     return next((state for state in found if state != "current"), "current")
 
 

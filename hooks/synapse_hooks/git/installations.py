@@ -81,6 +81,7 @@ def with_own(known: Sequence[Installation], own: Installation, common_dir: str) 
     if own not in kept or preferred(kept) != own:
         kept = [installation for installation in kept if installation != own]
         kept.append(own)
+    # The list grows whenever a container is rebuilt. `thinned` drops an old entry if the list is too long.
     return checkout_ids.thinned(kept, lambda installation: installation.state)
 
 

@@ -117,6 +117,7 @@ def of(common_dir: str, env: Mapping[str, str]) -> StandIns | None:
     """Return the stand-ins that the configuration of any of the repository's worktrees includes, or None."""
     for config in config_files(common_dir):
         included = hook_config.included(config)
+        # Skip an include that belongs to a container or a host that shares the repository.
         if included.endswith(_INCLUDED) and included not in hook_config.of_other_sides(config, env):
             return StandIns(included.removesuffix(_INCLUDED), env)
     return None
@@ -148,7 +149,9 @@ def refresh_shared(env: Mapping[str, str]) -> None:
     text = hook_files.text(env, here=shared.directory, sides=[hook_files.own_installation(env, _LAST_SHARING_RELEASE)])
     for hook in shared.hooks():
         found = hook_files.read(hook.path)
+        # `additions` are lines that others have appended to our hook.
         is_ours = found is not None and not hub_process.is_newer(found.release) and not hook_files.additions(hook.path)
+        # Git starts the `FREQUENT` hooks very often, so they are not added.
         is_missing = not os.path.lexists(hook.path) and hook.name not in hook_files.FREQUENT
         if is_ours or is_missing:
             files.write(hook.path, text, 0o755)
