@@ -40,6 +40,7 @@ class WaitGraph(NamedTuple):
         names, edges = list(waiters), []
         for name in names:
             for edge in self.edges:
+                # Two names are `related` if they are the same, or if one is a subagent of the other.
                 if agent_names.related(edge.agent, name):
                     edges.append(edge)
                     if edge.holder not in names:

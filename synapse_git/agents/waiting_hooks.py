@@ -7,6 +7,8 @@ the dot, the hook prints the text and exits with status 2, which makes Claude Co
 `begin` creates the pipe, and `wake` writes the comments to it. The hub (the background server) does not hold the pipe
 open, so the hook keeps waiting when the hub restarts.
 
+An `Unread` is one agent's store of unread comments. A comment's ``remark`` is its location and text on one line.
+
 Functions may raise `OSError` and `NewerFile`.
 """
 
@@ -94,6 +96,7 @@ def dismiss(env: Mapping[str, str], roots: Collection[str] | None = None) -> Non
     This is used when our hooks are uninstalled. Unread comments are kept.
     """
     for session in agent_names.sessions(env):
+        # `places` are the checkouts in which the session was started.
         if roots is None or any(root in roots for root in session.places):
             # A failure is harmless, because the hook ends anyway when its agent does.
             with suppress(OSError, CheckoutError):

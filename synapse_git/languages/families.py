@@ -15,9 +15,9 @@ class Family(NamedTuple):
 
     Attributes:
         is_package_scoped: true if the files of a package see each other's names without an import.
-        predefined: common built-in names, separated by spaces. A commit of selected lines takes a wildcard import along
-            if the lines use an unknown name that is not listed here. If this is empty, a wildcard import is never taken
-            along.
+        predefined: common built-in names, separated by spaces. When only some of a file's changed lines are committed,
+            they may use a name of unknown origin. Unless that name is listed here, the commit also includes a wildcard
+            import, which may supply the name. If this is empty, a wildcard import is never included.
         side_effect_import: a regular expression for an import that exists only to run its module. Group 1 is the
             module.
         standard_prefixes: the prefixes of module names in the standard library.

@@ -132,6 +132,7 @@ class _AnchorFinder:
         """Read a line inside the Markdown code block that begins at row ``fence``."""
         while self._parents[-1] > fence and self._depth(self._parents[-1]) >= self._depth(row):
             self._parents.pop()
+        # The second argument says which part of its anchor the line belongs to, such as a code block or a table.
         self.anchors[row] = Anchor(self._parents[-1], "code")
         self._parents.append(row)
         if text.startswith(_FENCE):
@@ -149,12 +150,14 @@ class _AnchorFinder:
         if text == b"#" and not self._is_prose:
             self.anchors[row] = Anchor(self._enclosing_at(self._depth(row)))
             return
+        # Close the blocks that this line ends. `sibling` is the first row of the outermost one.
         sibling = None
         while self._parents and self._depth(self._parents[-1]) >= self._depth(row):
             sibling = self._parents.pop()
         if self._is_prose:
             self._read_prose(row, text, sibling)
             return
+        # `opener` is the row to which the lines nested below this one will be anchored.
         opener = row
         if sibling is not None and _CONTINUES.match(text):
             self.anchors[row] = Anchor(sibling, "end")

@@ -2,6 +2,10 @@
 
 Each occurrence yields one or more `Mention`s, which have the name's `Role` (such as defined, used or imported) and its
 scope. A keyword argument is named together with its function, as in "timeout= of fetch". Rows count from 0.
+
+``BINDS`` defines a name for this file, and ``OFFERS`` defines it for other files or as a member. ``USES`` reads a plain
+name, and ``REACHES`` reads a member or passes a keyword. ``IMPORTS`` takes a name from a module, and ``LOADS`` names an
+imported module.
 """
 
 from __future__ import annotations
@@ -101,6 +105,7 @@ def _children(node: ast.AST, outer: _Nesting) -> Iterator[tuple[ast.AST, _Nestin
         yield node.target, outer._replace(scopes=outer.of_statement)
         yield node.value, outer
     elif isinstance(node, ast.AugAssign) and isinstance(node.target, ast.Name):
+        # The target of `x += 1` is skipped, because `_mentions_at` has already reported it as a use.
         yield node.value, outer
     else:
         for child in ast.iter_child_nodes(node):

@@ -64,12 +64,12 @@ def _names_from_getattr(tree: ast.Module) -> set[str]:
     We can list them if the function compares its argument with literal names, and ends by raising an exception.
     """
     names = set[str]()
-    for hook in tree.body:
-        if not isinstance(hook, ast.FunctionDef) or hook.name != "__getattr__":
+    for function in tree.body:
+        if not isinstance(function, ast.FunctionDef) or function.name != "__getattr__":
             continue
-        if not isinstance(hook.body[-1], ast.Raise):
+        if not isinstance(function.body[-1], ast.Raise):
             return set()
-        waiting = [*hook.body]
+        waiting = [*function.body]
         while waiting:
             statement = waiting.pop()
             if isinstance(statement, ast.If) and (listed := _compared_strings(statement.test)):
@@ -122,6 +122,8 @@ def _definitions(scope: ast.Module | ast.ClassDef, owner: str, lines: Sequence[b
         elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
             must_be_unique = not owner and isinstance(statement, ast.Assign | ast.AnnAssign)
             definition = _definition(node.id, node, statement, owner, lines)
+            # Two definitions with the same `identity` are duplicates, and '' allows repeats. `may_be_copied` means that
+            # an exact copy of the statement is harmless.
             yield definition._replace(identity=node.id if must_be_unique else "", may_be_copied=True)
         elif isinstance(node, _Function | ast.ClassDef):
             may_repeat = any(_REPEATING_DECORATORS.search(ast.unparse(decorator)) for decorator in node.decorator_list)
@@ -243,6 +245,7 @@ def uses(tree: ast.Module, names: Collection[str]) -> list[Use]:
         if isinstance(node, ast.Call):
             calls[node.func] = _call(node)
         for use in _uses_at(node, scope):
+            # `word` is the name as it is written here, which may be an import's alias.
             if use.name in names or use.word in names:
                 found.append(use._replace(call=calls.get(node)))
         if isinstance(node, _LocalScope) and not scope.is_function:
@@ -263,8 +266,8 @@ def _expects_missing_name(statement: ast.Try) -> bool:
 def _local_bindings(function: ast.AST) -> _Bindings:
     """Return the names that are bound anywhere in the function, except for those declared ``global``."""
     nodes = [*ast.walk(function)][1:]
-    shared = {name for node in nodes if isinstance(node, ast.Global) for name in node.names}
-    return {name: source for name, source in _bindings(nodes).items() if name not in shared}
+    global_names = {name for node in nodes if isinstance(node, ast.Global) for name in node.names}
+    return {name: source for name, source in _bindings(nodes).items() if name not in global_names}
 
 
 def _bindings(nodes: Iterable[ast.AST]) -> _Bindings:
@@ -317,6 +320,7 @@ def _member_use(node: ast.Attribute, scope: _Scope) -> Iterator[Use]:
     """Yield a use if the attribute is read from ``self``, ``cls`` or an imported name, as in ``os.path.join``."""
     row = (node.end_lineno or 1) - 1
     if _is_self(node.value):
+        # `OWN` is the form `self.name`.
         yield Use(node.attr, row, Form.OWN)
         return
     head, between = node.value, list[str]()

@@ -34,6 +34,7 @@ def in_older_syntax(content: bytes) -> bytes:
     """Return a copy of the text without the syntax that Python has gained since 3.11. Line numbers stay the same."""
     copy = bytearray(content)
     for span in reversed(list(_type_parameters(content))):
+        # Keep the line breaks, as continuation lines.
         copy[span] = b"\\\n" * content[span].count(b"\n")
     waiting = [tree_source.parse("Python", bytes(copy))]
     # Go from the end of the file to its start, so that a replacement does not shift the nodes that are still to come.
@@ -86,5 +87,6 @@ def _replacement(node: Node) -> bytes | None:
         case "type_alias_statement":
             return _ALIAS_KEYWORD.sub(b"", node.text)
         case "," if node.parent and node.parent.type == "except_clause":
+            # Turn `except A, B:` into `except A| B:`, which older versions can parse.
             return b"|"
     return None

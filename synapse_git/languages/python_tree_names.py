@@ -2,6 +2,10 @@
 
 This is the fallback for code that `ast` rejects. It mirrors what `python_names` reads from an `ast` tree. A keyword
 argument is named together with its function, as in "timeout= of fetch".
+
+``BINDS`` defines a name for this file, and ``OFFERS`` defines it for other files or as a member. ``USES`` reads a plain
+name, and ``REACHES`` reads a member or passes a keyword. ``IMPORTS`` takes a name from a module, and ``LOADS`` names an
+imported module.
 """
 
 from __future__ import annotations

@@ -139,6 +139,7 @@ class Declarations:
 
     def foreign_bases(self, name: str) -> set[str]:
         """Return the bases of the type ``name`` that this file does not define."""
+        # A base with the type's own name, as in `class Path(Path)`, must come from elsewhere.
         return {base for base in self.bases(name) if base == name or not self._defines(base)}
 
     def _defines(self, name: str) -> bool:

@@ -24,6 +24,7 @@ class _Programs(Mapping[str, "AgentProgram"]):
         self._names = []
         for file in sorted(os.listdir(directory)):  # `pkgutil` would import `inspect`, which is slow
             name, extension = os.path.splitext(file)
+            # `isalnum` leaves out `__init__`.
             if extension == ".py" and name.isalnum():
                 self._names.append(name)
 

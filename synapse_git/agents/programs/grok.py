@@ -15,6 +15,7 @@ def _is_typed(command: ChildCommand) -> bool:
     """Return true if the user typed this command after `!`."""
     # Grok Build turns Git's editors off for every shell command. It sets the session's id only for a tool call.
     is_from_shell = "GIT_SEQUENCE_EDITOR" in command.variables
+    # `is_idle` means that the session is not working on a prompt, and has no open tool call.
     return command.is_idle and is_from_shell and "GROK_SESSION_ID" not in command.variables
 
 
