@@ -48,6 +48,7 @@ def read(root: Node, family: str) -> Declarations:
     has_unknown_exports = family == "JavaScript" and bool(_EXPORTS_OTHERWISE.search(content))
     package, implicit = "", set[str]()
     if family == "JavaScript" and _COMMON_JS.search(content):
+        # A CommonJS module can be imported as a default export, although no line defines one.
         implicit.add("default")
     stack = [(child, "", True) for child in root.named_children]
     while stack:
@@ -110,6 +111,7 @@ def _defined(node: Node, owner: str, family: str, *, is_top: bool) -> Iterator[D
         for name in _identifiers(field):
             definition = _definition(name, node, owner)._replace(bases=tuple(_bases(node)))
             identity = _identity(node, definition, family) if is_top and not _has_cfg(node) else ""
+            # `is_required` means that the value is a `require(…)` or `import(…)`. It does not mean mandatory.
             is_required = tree_imports.is_required(node)
             yield definition._replace(is_importable=is_importable, is_import=is_required, identity=identity)
 
@@ -124,6 +126,8 @@ def _imported(name_node: Node, source: Import, family: str) -> Definition:
     is_top = not name_node.enclosing(tree_imports.is_inline_module) and not _has_cfg(statement)
     identity = ""
     if family == "JavaScript":
+        # The `identity` is a key for finding duplicates. This one equals the key that `_identity` gives a top-level
+        # value of that name.
         identity = f".{source.alias}"
     elif family == "Rust" and is_top:
         # Two imports may bind the same name, such as a trait and a macro. Only the same path twice is a duplicate.
@@ -198,6 +202,7 @@ def _identity(node: Node, definition: Definition, family: str) -> str:
         return ""
     if tree_imports.is_required(node) and node.parent and node.parent.type == "variable_declaration":
         return ""  # `var fs = require("fs")` may be repeated
+    # A type may have the same name as a value, so it gets a different key.
     is_only_type = bool(_TYPES.fullmatch(node.type) or node.type == "mod_item") and "class" not in node.type
     return f"type {name}" if is_only_type else name
 

@@ -57,11 +57,13 @@ class Imports:
                 waiting += node.named_children
 
     def _bind(self, name_node: Node, module: str, name: str, alias: str = "") -> None:
+        """Record an import of ``name`` from ``module``, or of the module itself if ``name`` is ''."""
         source = Import(alias or text_of(name_node), module, name)
         self.bound.append((name_node, source))
         self.found.add(source)
 
     def _read_require(self, declarator: Node) -> None:
+        # `required` returns the PATH of `require(PATH)` or `import(PATH)`, and '' for any other value.
         module, target = required(declarator.child_by_field_name("value")), declarator.child_by_field_name("name")
         if not module or target is None:
             return
@@ -88,6 +90,8 @@ class Imports:
             # Inside an inline module, such as `mod tests { … }`, `super` refers to this same file.
             if module[:1] == ["super"] and declaration.enclosing(is_inline_module):
                 module[0] = "self"
+            # In Rust, `use Color::*` imports the variants of an enum, and not the names of a module. The capital letter
+            # shows that.
             is_enum = declaration.type == "use_declaration" and module and module[-1][0].isupper()
             if name != "*":
                 self._bind(path[-1], ".".join(module), name, alias)

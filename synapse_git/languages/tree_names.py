@@ -2,6 +2,9 @@
 
 Start at `mentions_at`. `Role` lists the possible results. This one module serves JavaScript, TypeScript, Go, Rust and
 Java, because their grammars use similar names for most nodes.
+
+``BINDS`` defines a name for this file, and ``OFFERS`` defines it for other files or as a member. ``USES`` reads a plain
+name, and ``REACHES`` reads a member. ``IMPORTS`` takes a name from a module, and ``LOADS`` names an imported module.
 """
 
 from __future__ import annotations
@@ -76,6 +79,7 @@ def _roles(node: Node, parent: Node) -> list[Role]:
         return [Role.BINDS]
     if parent.type == "export_specifier" and is_field(node, parent, "alias"):
         return [Role.OFFERS]
+    # In `{ total }`, the name is a use of a variable. Outside a function, it also defines a member.
     if node.type == "shorthand_property_identifier":
         return [Role.USES] if _is_local(node) else [Role.USES, Role.OFFERS]
     if node.type in _MEMBERS or is_field(node, parent, _MEMBER_FIELDS.get(parent.type, "")):
@@ -109,6 +113,7 @@ def is_import(node: Node) -> bool:
 
 
 def _defining_roles(node: Node, declaration: Node) -> list[Role]:
+    # Rust's `mod cart;` loads another file.
     if declaration.type == "mod_item" and declaration.child_by_field_name("body") is None:
         return [Role.BINDS, Role.LOADS]
     if node.type in _MEMBERS or _is_in_impl(declaration):

@@ -47,6 +47,7 @@ def in_python(name: Node) -> Scopes:
 
 
 def _is_name_of(name: Node, scope: Node) -> bool:
+    # In Java's `for (Item item : items)`, the field `name` is the loop variable, which belongs inside the scope.
     return name is scope.child_by_field_name("name") and scope.type != "enhanced_for_statement"
 
 

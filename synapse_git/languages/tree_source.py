@@ -91,6 +91,7 @@ class TreeSource:
         self._content = content
         self._module_name = module_name
         self._root = parse(language, content)
+        # Each search for a token starts from the previous result, which is usually nearby.
         self._last_token = self._root
 
     @property

@@ -77,6 +77,7 @@ class Uses:
         if Role.IMPORTS in roles:
             yield Use(name, row, Form.IMPORTED, tree_names.source_of(node))
         elif qualifier := _qualifier(node, parent):
+            # A member has the role `OFFERS` where it is being defined, as in `cart.total = 1`.
             if Role.OFFERS not in roles and qualifier.end_byte - qualifier.start_byte < _MAX_QUALIFIER_BYTES:
                 yield from self._member_uses(name, row, qualifier)
         elif (Role.USES in roles or parent.type == "method_invocation") and not self._is_local(node):
@@ -100,12 +101,15 @@ class Uses:
         if text == "self" and is_rust_path:
             yield Use(name, row, Form.QUALIFIED, text)
         elif text in _SELF or text == _receiver(qualifier):
+            # `OWN` is a member of the current object.
             yield Use(name, row, Form.OWN)
+        # The qualifier is a call such as `require("./cart")`.
         elif module := tree_names.required(qualifier):
             yield Use(name, row, Form.IMPORTED, module)
         elif not _PATH.fullmatch(text) or self._is_local(qualifier):
             return
         elif self._family in ("JavaScript", "Go"):
+            # An import without a `name` stands for a whole module.
             if (source := self._imports.get(text)) and not source.name:
                 yield Use(name, row, Form.QUALIFIED, source.module, source)
         elif is_rust_path or (self._family == "Java" and text.rpartition(".")[2][:1].isupper()):
@@ -140,6 +144,7 @@ def _is_foreign(node: Node) -> bool:
 
 
 def _roles(node: Node) -> set[Role]:
+    # Only the roles are needed, so `str` stands in for the function that converts a path to a module's name.
     return {mention.role for mention in tree_names.mentions_at(node, str)}
 
 

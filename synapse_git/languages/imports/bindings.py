@@ -144,6 +144,7 @@ class Bindings:
         ``is_outside`` is true if the name is looked up on behalf of another file.
         """
         declared, family = self.declarations(path), parsers.family(path)
+        # The file does not parse, or something such as a macro may supply the name (`implicit`).
         if declared is None or name in declared.implicit:
             return UNKNOWN
         found = []
@@ -152,6 +153,7 @@ class Bindings:
                 found.append(self._follow(path, definition))
             elif family == "Java" and not is_outside:  # Java code can use a member without `this.`
                 return UNKNOWN
+        # `has_every_name` means that the file may bind any name at run time, as through `globals()`.
         if declared.has_every_name or (is_outside and declared.has_unknown_exports):
             found.append(UNKNOWN)
         return _best([*found, Binding(BindingState.MISSING, searched=(frozenset([path]),))])
@@ -160,10 +162,13 @@ class Bindings:
         """Return the binding for a definition. If the definition is an import, follow it to its origin."""
         link, source = (path, definition.name), definition.source
         is_repeated = (path, definition) in self._following or len(self._following) > _MAX_DEPTH
+        # There is nothing to follow for an ordinary definition, or for an import of a whole module, which has no
+        # `name`.
         if source is None or not source.name or is_repeated:
             return Binding(BindingState.BOUND, (link,))
         self._following.add((path, definition))
         try:
+            # A source without a module refers to a name in the same file, as in `export { total as sum }`.
             if source.module:
                 origin = self.in_module(path, source.module, source.name)
             else:
@@ -203,6 +208,7 @@ class Bindings:
 
 def _is_visible(definition: Definition, family: str, *, is_outside: bool) -> bool:
     """Return true if the definition provides a top-level name to other files (``is_outside``), or to its own file."""
+    # Only a member of a class or type has an `owner`.
     if definition.owner:
         return False
     if not is_outside:

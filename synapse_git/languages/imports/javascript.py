@@ -68,6 +68,8 @@ class JavaScriptResolver:
             yield from self._by_config(config, module)
         package_directory = self._package_directory(importer)
         if module.startswith("#"):
+            # `table` returns a JSON value if it is an object, and otherwise {}. `mapped` looks a module up in a table
+            # of patterns.
             imports = table(self._package(package_directory).get("imports"))
             yield from self._with_sources(package_directory, manifests.mapped(imports, module))
         elif module.partition("/")[0] == "$lib":
@@ -104,6 +106,7 @@ class JavaScriptResolver:
                 if not self._files.has(config):
                     continue
                 yield config
+                # `strings` yields every string in a JSON value, at any depth.
                 for reference in strings(self._json(config).get("references")):
                     if posixpath.dirname(join(directory, reference)) == directory:
                         yield join(directory, reference)
@@ -161,6 +164,7 @@ class JavaScriptResolver:
 
     def _package_directory(self, path: str) -> str:
         """Return the directory of the package that contains the file, or '' for the root."""
+        # `_package` is empty for a directory without a package.json.
         return next(filter(self._package, directories(path)), "")
 
     def _find_package(self, importer: str, module: str) -> tuple[str, str] | None:
@@ -195,6 +199,7 @@ class JavaScriptResolver:
         for glob in globs:
             sign = "!" if glob.startswith("!") else ""
             patterns.append(f"{sign}/{join(glob.removeprefix('!'), 'package.json')}")
+        # Match the globs by the rules of a .gitignore file, in which `!` excludes.
         spec = ignore_patterns.parse([*patterns, "!**/node_modules/**"])
         members = {}
         for path in self._named("package.json"):

@@ -121,6 +121,7 @@ class Resolver:
                 roots[name] = join(directory, target)
             if name := manifests.go_module(content):
                 roots[name] = directory
+        # Here `directories` yields the ever shorter prefixes of the import path.
         for prefix in (module, *directories(module)):
             # A project without any go.mod may be anywhere in GOPATH, so any prefix of the import may stand for its
             # root.

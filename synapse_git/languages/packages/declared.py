@@ -169,6 +169,7 @@ def _lists_packages(path: str, keys: Keys) -> bool:
 def _is_harmless(keys: Keys) -> bool:
     """Return true if the setting at ``keys`` cannot affect the lock file."""
     match keys:
+        # The settings of a tool that is not a package manager, such as `[tool.ruff]`.
         case ("tool", tool, *_) if not package_managers.of_program(tool):
             return True
         case ("tool", _, key, *_) | ("project" | "package" | "workspace", key, *_) | (key, *_):
