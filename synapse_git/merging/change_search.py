@@ -126,6 +126,7 @@ class ChangeSearch:
     def _may_have(self, commit: CommitDiff, old: str, new: str, change: DiffEntry) -> bool:
         """Return false if this one file shows that ``commit`` cannot contain the change. True proves nothing."""
         before, after = self._entry(old, change.old_path), self._entry(new, change.new_path)
+        # Main still has the file exactly as it was before the change.
         if self._entry(commit.id, change.old_path) == before:
             return False
         if change.letter == "D":

@@ -24,6 +24,7 @@ STRICT, CHECKED = "strict", "checked"
 
 def main(base: Path, ours: Path, theirs: Path, marker_size: str, mode: str) -> int:
     """Merge the three files into ``ours``. Return the exit status: 0 for success, or 1 for a conflict."""
+    # Both functions return None for a conflict. `with_both_entries` is the strict one.
     merge = changelogs.merge if mode == CHECKED else changelogs.with_both_entries
     merged = merge(base.read_bytes(), ours.read_bytes(), theirs.read_bytes())
     # Let Git's own merge write the conflict markers. In strict mode, also prefer its result if that has no conflict.

@@ -93,6 +93,7 @@ def _only_add_entries(base: LogSection, ours: LogSection, theirs: LogSection) ->
     siblings = {**ours.children, **theirs.children}
     for key, child in siblings.items():
         old, our, their = (parent.children.get(key, LogSection()) for parent in (base, ours, theirs))
+        # A section that a version lacks is an empty `LogSection` here, so it has no `heading`.
         if old.heading and not old.heading == our.heading == their.heading:
             return False
         # An entry may continue with an unindented code block, or with "To migrate:" and a list. The parser takes that
@@ -179,6 +180,8 @@ def _merge_entries(base: LogSection, ours: LogSection, theirs: LogSection) -> li
     merged: list[bytes] = []
     previous = Hunk(0, 0, 0, [])
     for hunk in sorted((*our_hunks, *their_hunks), key=lambda hunk: (hunk.first, hunk.after)):
+        # A hunk replaces the base's lines from `first` up to, but not including, `after`. They are equal for an
+        # insertion.
         is_same_place = (hunk.first, hunk.after) == (previous.first, previous.after)
         if is_same_place and hunk.first == hunk.after:
             merged += _without_entries_of(previous.text, hunk.text)

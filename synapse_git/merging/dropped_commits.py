@@ -87,11 +87,11 @@ def with_lost_content(root: str, commits: Sequence[Commit], target: str, remains
         return []
     search = _Search(root, tip, _paths(root, suspects), target, remains)
     changes = _changes_by_commit(root, commits)
-    resolved = _files_with_new_lines(_changes_by_commit(root, rebased).values(), changes.values())
+    resolved_by_hand = _files_with_new_lines(_changes_by_commit(root, rebased).values(), changes.values())
     lost = []
     for commit in suspects:
         files = changes[commit.id]
-        if resolved.isdisjoint(files) and any(search.is_lost(path, lines) for path, lines in files.items()):
+        if resolved_by_hand.isdisjoint(files) and any(search.is_lost(path, lines) for path, lines in files.items()):
             lost.append(commit)
     if not lost:
         return []
@@ -135,6 +135,7 @@ class _Search:
             self._missing.append(_parse_patch(git.output(root, "diff-index", "-R", *PATCH, tip, "--", *pathspecs)))
             self._untracked.update(git.output(root, "ls-files", "--others", "--", *pathspecs).split("\n"))
         for stash in remains.stashes:
+            # The third parent of a stash entry has its untracked files.
             if untracked := git.commit_id(root, f"{stash}^3"):
                 self._untracked.update(git.output(root, "ls-tree", "-r", "--name-only", untracked).split("\n"))
 

@@ -26,8 +26,10 @@ def is_finished(known: Bases, ref: str, root: str, state_env: Mapping[str, str])
     if known.mainlines.name_of(ref).startswith("gh-readonly-queue/"):
         return True
     local = known.mainlines.refs.get(ref)
+    # Go on only if the branch has an upstream whose remote-tracking ref is gone.
     if local is None or not local.upstream or local.upstream in known.mainlines.refs:
         return False
+    # The upstream may be another branch, so also look for this branch's own copy on the remote.
     pushed = pushed_branches.find(known, ref.removeprefix(LOCAL))
     if pushed is None or pushed.ref in known.mainlines.refs:
         return False

@@ -72,6 +72,7 @@ def unmerged(
 
     Raises: CheckoutError.
     """
+    # `part.base` is Git's merge base. `part.last` is the last merged commit, which is later after a squash or a rebase.
     part = merged_branches.merged_part(common_dir, tip, base)
     last = part.base if with_rewritten else part.last
     if last in ("", tip):
@@ -79,6 +80,7 @@ def unmerged(
     commits = _listed(common_dir, tip, f"^{base}", f"^{last}")
     known = bases.read(common_dir)
     starts = BranchStarts(known, ref)
+    # The reflog shows that all these commits were made on this branch, so none is inherited.
     if all(commit.id in starts.made for commit in commits):
         return commits
     mainline = known.mainlines.of_ref(base_ref)
@@ -90,6 +92,7 @@ def unmerged(
     pushed: dict[Ref, set[str]] = {}
     if base_ref.startswith(FETCHED):
         for branch in set(sources.values()):
+            # A deleted source branch has no commit.
             if branch.commit:
                 pushed[branch] = search.pushed_by(branch, tip, known.mainlines)
     for index, commit in enumerate(commits):
@@ -162,6 +165,7 @@ class _Search:
             if not unexplained:
                 continue
             for parent in self._starts.parents(start, _oldest(brought)):
+                # `parent.had` is a commit that the other branch had at that start. `parent.ref.commit` is its tip now.
                 for commit in unexplained & self.held_by(parent.had):
                     if commit in self.held_by(parent.ref.commit):
                         still_held.setdefault(commit, parent.ref)

@@ -127,6 +127,7 @@ def _fate_of_hunk(hunk: Hunk, others: Sequence[Hunk]) -> Fate:
 
     It is kept if the other hunks that touch it remove every line that it removes, and add every line that it adds.
     """
+    # A hunk replaces the base's lines from `first` up to, but not including, `after`.
     touching = [other for other in others if other.first <= hunk.after and hunk.first <= other.after]
     if not touching:
         return Fate.ABSENT

@@ -132,6 +132,8 @@ def hunks_back(old: bytes, new: bytes, before_merge: bytes, present: bytes) -> l
     until_merge = hunks.between(old, before_merge)
     undone = []
     for hunk in hunks.between(old, new):
+        # A hunk replaces the old lines from `first` up to `after`. Its `text` begins at the line `starts` of the new
+        # text.
         has_old_lines = not _touches(since_old, hunk.first, hunk.after)
         # Among repeated lines, two diffs may put the same change at different positions. So a hunk without any word
         # counts as undone only if its new lines are gone too.

@@ -49,6 +49,7 @@ def find(here: Checkout, env: Mapping[str, str] | None = None) -> list[TakenSide
     In a Git hook, pass the hook's environment as ``env``, since that names the index which is being committed. By
     default the worktree's index is read.
     """
+    # Keep the files that have all three versions: the merge base's, ours and theirs.
     conflicts = {path: stages for path, stages in left_markers.conflicts(here.root).items() if len(stages) == 3}
     if not conflicts:
         return []
