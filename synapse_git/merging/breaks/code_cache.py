@@ -1,4 +1,7 @@
-"""Parse versions of a repository's files, and cache the results for each version."""
+"""Parse versions of a repository's files, and cache the results for each version.
+
+A `Version` is a blob's id or a file in a worktree. It is '' if the file does not exist.
+"""
 
 from __future__ import annotations
 

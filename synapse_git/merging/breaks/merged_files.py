@@ -51,8 +51,8 @@ class MergedFiles:
 
     def read(self, path: str) -> bytes:
         """Return the file's content. If both sides have changed the file, return the version of ``remover``."""
-        theirs = self._remover.read(path) if path in self._side.paths else None
-        return self._user.read(path) if theirs is None else theirs
+        in_remover = self._remover.read(path) if path in self._side.paths else None
+        return self._user.read(path) if in_remover is None else in_remover
 
     def in_directory(self, directory: str) -> Iterable[str]:
         added = [path for path in self._side.added if posixpath.dirname(path) == directory]
@@ -66,26 +66,27 @@ class MergedFiles:
         if self._is_added(path) and (file := self._side.file(path)) and file.renamed:
             path = from_wire(file.renamed)
         change = self._user.change(self._original_paths.get(path, path))
-        ours = self._user.after(change)
+        in_user = self._user.after(change)
         if change.old_path not in self._side.paths:
-            return ours
-        base, theirs = self._remover.versions(change.old_path)
-        if base is None or ours is None or theirs is None:
+            return in_user
+        base, in_remover = self._remover.versions(change.old_path)
+        if base is None or in_user is None or in_remover is None:
             return None
+        # A definition's `binding` is a key that identifies it across versions of the file.
         base_bindings = {definition.binding for definition in base.definitions}
-        dropped = base_bindings - {definition.binding for definition in theirs.definitions}
-        definitions = [added for added in theirs.definitions if added.binding not in base_bindings]
-        for definition in ours.definitions:
+        dropped = base_bindings - {definition.binding for definition in in_remover.definitions}
+        definitions = [added for added in in_remover.definitions if added.binding not in base_bindings]
+        for definition in in_user.definitions:
             if definition.binding not in dropped or definition.row in change.lines.added_rows:
                 definitions.append(definition)
         return replace(
-            theirs,
+            in_remover,
             definitions=tuple(definitions),
-            imports=theirs.imports | (ours.imports - base.imports),
-            wildcards=theirs.wildcards | (ours.wildcards - base.wildcards),
-            implicit=theirs.implicit | (ours.implicit - base.implicit),
-            has_every_name=theirs.has_every_name or ours.has_every_name,
-            has_unknown_exports=theirs.has_unknown_exports or ours.has_unknown_exports,
+            imports=in_remover.imports | (in_user.imports - base.imports),
+            wildcards=in_remover.wildcards | (in_user.wildcards - base.wildcards),
+            implicit=in_remover.implicit | (in_user.implicit - base.implicit),
+            has_every_name=in_remover.has_every_name or in_user.has_every_name,
+            has_unknown_exports=in_remover.has_unknown_exports or in_user.has_unknown_exports,
         )
 
     def _is_added(self, path: str) -> bool:

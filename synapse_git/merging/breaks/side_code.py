@@ -167,6 +167,7 @@ class SideCode:
         `ChangedLines` compares only the text of lines, so it cannot tell an added line from an identical old line.
         """
         diff = self.code.contents.diff(self.in_base(change.old_path), change.new)
+        # Each place is the start and end of one edit's lines in the new text.
         places = diff.places if diff else ()
         index = bisect_right(places, row, key=lambda place: place[1])
         return index < len(places) and places[index][0] <= row
@@ -178,6 +179,7 @@ class SideCode:
             mentions = self.code.mentions(path, change.new, name)
             if mentions is None:
                 return True
+            # `Role.OFFERS` marks a definition that other files can import, or access as a member.
             if any(
                 mention.role is Role.OFFERS and mention.name == name and mention.row in change.lines.added_rows
                 for mention in mentions
@@ -207,6 +209,8 @@ class SideCode:
         """
         old_path = new_path = path
         if path in self.side.paths and self.side.letter(path) in "AD" and (file := self.side.file(path)):
+            # A rename has two entries: "moved" under the old path, and "added" under the new. `renamed` is the other
+            # path.
             if file.kind == "moved":
                 new_path = from_wire(file.renamed)
             elif file.renamed:

@@ -95,6 +95,7 @@ def _is_rename(changes: SideCode, change: SideFile, old: Definition, new: Defini
     """
     if len(_words(changes, change.old, old)) >= _MIN_DISTINCTIVE_WORDS:
         return True
+    # A definition of several lines counts as renamed if one hunk of the diff replaces it with the new one.
     if len(old.rows) > 1:
         for hunk in changes.code.hunks(change.old, change.new):
             if hunk.first <= old.row < hunk.after and hunk.starts <= new.row < hunk.starts + len(hunk.text):

@@ -20,6 +20,7 @@ _SAMPLE_FILES = 10
 
 def new_name(contents: Contents, side: Side, directory: str) -> str:
     """Return the path to which ``side`` has moved a directory, or '' if it has not. Raises: CheckoutError."""
+    # `vacated` has the directories above each file that the side deletes or moves.
     if directory not in side.vacated or any(f"/{path}".startswith(f"/{directory}/") for path in side.added):
         return ""
     paths = contents.beneath(side.base, directory)
@@ -41,6 +42,7 @@ def new_name(contents: Contents, side: Side, directory: str) -> str:
 
 def stranded(contents: Contents, adder: Side, mover: Side) -> Iterator[str]:
     """Yield the files that ``adder`` adds to a directory which ``mover`` renames. Raises: CheckoutError."""
+    # `filled` has the directories to which a side directly adds a file.
     for directory in sorted(adder.filled & mover.vacated):
         if new_name(contents, mover, directory):
             yield from sorted(path for path in adder.added if posixpath.dirname(path) == directory)
