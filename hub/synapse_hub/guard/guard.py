@@ -39,6 +39,7 @@ class Guard:
 
     def context(self, author: Author, here: Checkout) -> CheckContext:
         """Create the context for a check that has no tool call of its own, such as the check of a Git hook."""
+        # With an infinite `began`, no earlier sync is recent enough, so the edit history is synced again.
         return self.call_context(author, here, CheckoutLookup(self.checkouts, here), directory="", began=math.inf)
 
     def call_context(

@@ -83,7 +83,7 @@ class AgentHooks:
         self._displaced = DisplacedHooks(guard.sessions.env)
         self._first_visits = FirstVisits(guard.sessions)
         self._keys = TypedKeys(guard.sessions, guard.work, sessions)
-        self._yes = TypedYes(guard.sessions)
+        self._typed_yes = TypedYes(guard.sessions)
         self._waits = WaitCalls(guard.sessions)
         self._repeated = RepeatedHooks()
         self._notices = guard.sessions.notices
@@ -92,7 +92,7 @@ class AgentHooks:
 
     def awaits_word(self, agent: str) -> bool:
         """Return true if the user's next prompt could approve a call of ``agent``, with the word ``allow``."""
-        return self._yes.is_awaited(agent)
+        return self._typed_yes.is_awaited(agent)
 
     def answer(self, hook: HookCall) -> str:
         """Return the JSON for the agent program, or a `KeyOrder`. Return '' if the hook should ask another hub.
@@ -100,6 +100,8 @@ class AgentHooks:
         ``hook.arguments`` are the harness for which the hook was installed, and the name of the event. If a disk hangs,
         this method can run past the deadline.
         """
+        # The receipt delays bookkeeping, such as marking notices as delivered, until the hook has its answer.
+        # Cancelling it drops that bookkeeping.
         receipt = receipts.current()
         receipt.watch(hook.hook_pid, hook.pid)
         try:
@@ -128,9 +130,12 @@ class AgentHooks:
         harness, event_name, *_ = (*hook.arguments, "", "")
         payload = decode(hook.given)
         dialect = dialect_of(harness, payload)
+        # `WAIT` names our own hook that waits in the background for the user's comments to an idle agent.
         if event_name != WAIT:
             event_name = dialect.own_event(payload, event_name)
         event = dialect.read(payload, event_name)
+        # We cannot tell what the tool changes. `is_bad_call` means that we know the tool, and only this call is
+        # unreadable.
         if event.unreadable and event.is_bad_call:
             raise Malformed(event.unreadable)
         if event.unreadable:
@@ -148,6 +153,7 @@ class AgentHooks:
             return encode({})
         if dialect.hides_worktrees and event.subagent:
             event = self._hidden.locate(event)
+        # This call is about to start a subagent.
         if event.spawn:
             self._hidden.expect(event, event.spawn)
             return encode(dialect.allow())
@@ -176,7 +182,7 @@ class AgentHooks:
         git_settings.follow_agent(hook, event.directory)
         install_remarks = list(self._first_visits.protect(event, hook))
         run = self._sessions.with_trigger(self._look_up(event, hook, dialect))
-        run, approval_remarks = self._yes.follow(run, dialect)
+        run, approval_remarks = self._typed_yes.follow(run, dialect)
         if to_key := self._keys.answer(run, dialect):
             return _Answer({}, to_key=to_key)
         run = self._follow_comments(run)
@@ -191,6 +197,7 @@ class AgentHooks:
         ``remarks`` are lines to show to the user, for example that this hook has just installed the guard.
         """
         event = run.event
+        # The agent program has made this worktree for a subagent, with copies of the uncommitted files.
         if event.is_in_copy:
             copied_work.keep_writers(self._guard.sessions, self._guard.work, run)
         if event.moment is Moment.PROMPT:
@@ -200,6 +207,8 @@ class AgentHooks:
         if event.moment is Moment.PROMPT:
             self._news.after_prompt(run)
         for_person = "\n".join([*remarks, *self._news.for_person(run, dialect)])
+        # `dialect.shown` is the JSON key whose text the program shows to the user. Without one, the agent must pass the
+        # text on.
         if for_person and not dialect.shown:
             self._notices.add(run.agent, f"{for_person}\nTell the user this.")
         if event.moment is Moment.BEFORE:
@@ -208,6 +217,7 @@ class AgentHooks:
             answer = _Answer(self._tell_news(run, dialect, event_name))
         if for_person and dialect.shown:
             answer.members[dialect.shown] = for_person
+        # The "lesson" is a hint that tells the user about typing `undo`.
         if lesson := self._keys.follow_turn_end(run, dialect):
             # Our extension for the agent Pi shows only the member "lesson" to the user.
             member = dialect.shown or "lesson"
@@ -262,6 +272,8 @@ class AgentHooks:
         author = self._sessions.identify(event, hook, home)
         self._after_commit.check_heads_of(author.name)
         attended, unattended = hook.env.get(ATTENDED) == "1", hook.env.get(ATTENDED) == "0"
+        # `event.prompts` says that the program will ask the user if we tell it to. For a program that can run without
+        # its own interface, trust that only if its process shows a chat.
         if event.prompts and dialect.headless_arguments:
             attended = terminals.shows_chat(self._guard.sessions.pid_of(author.name), dialect)
             event, unattended = event._replace(prompts=attended), False
@@ -270,8 +282,9 @@ class AgentHooks:
 
     def _before_tool(self, run: HookRun, hook: HookCall, dialect: Dialect) -> _Answer:
         """Check a tool call that is about to run, and allow it, deny it, or have the user asked."""
-        if begun := self._waits.run_for_agent(run, hook, dialect):
-            return _Answer(dialect.deny(begun), begun)
+        # If the call is a wait for a claim, the hub may run it for the agent. The agent's own call is then blocked.
+        if wait_started_text := self._waits.run_for_agent(run, hook, dialect):
+            return _Answer(dialect.deny(wait_started_text), wait_started_text)
         try:
             if dialect.hides_worktrees and run.home:
                 require_directory(run.event)
@@ -296,8 +309,10 @@ class AgentHooks:
         if not denied.is_logged:
             self._log.refusal(run.agent, run.home, Action.EDIT, denied.explanation.headline())
         explanation = denied.explanation._replace(reason=f"synapse-git: {denied.explanation.reason}")
+        # An agent that another agent has started gets a note on what it may do.
         rights = delegates.rights(self._guard.sessions, run.agent)
         short = short_denials.shorten(explanation.with_notes(*rights, "None of this call ran."), dialect.max_reason)
+        # No suggestion fitted into the shortened refusal, so send the full text as a notice.
         if short.lacks_remedy:
             self._notices.add(run.agent, f"synapse-git: An earlier call was refused: {denied}")
         return short.text

@@ -23,8 +23,10 @@ def keep_writers(sessions: Sessions, work: WorkOwners, run: HookRun) -> None:
     """
     session, copy = session_of(run.agent), run.home
     known = sessions.get(session)
+    # `made` lists the worktrees that the session has created. This one is added below, after its first hook.
     if not copy or not known or copy.root in known.made:
         return
+    # `places` are the checkouts in which the session was started.
     for root in known.places:
         source = run.checkouts.around(root)
         if source and source.common_dir == copy.common_dir and source.root != copy.root:
@@ -47,6 +49,8 @@ def _copy_owners(source: WatchedCheckout, copy: WatchedCheckout) -> None:
 
 
 def _is_same_change(original: FileState, copied: FileState) -> bool:
+    # `base` is HEAD's version of the file. An `outdated` copy has the id of an earlier content, so it cannot be
+    # compared.
     if original.base != copied.base or original.copy.outdated:
         return False
     are_deleted = not original.copy.mode and not copied.copy.mode

@@ -77,6 +77,7 @@ class DisplacedHooks:
                 previous_values |= self._pinned.pop((agent, call), {})
         notes = []
         for here, previous in previous_values.items():
+            # If the call has set core.hooksPath to the guard's own directory, put the previous value back.
             if os.path.isdir(here.root) and project_hooks.restore_local_value(here, previous) and previous:
                 notes.append(
                     "synapse-git: That value of core.hooksPath is the guard's own directory. "

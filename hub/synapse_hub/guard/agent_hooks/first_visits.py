@@ -64,6 +64,7 @@ class FirstVisits:
                     continue
                 self._visited[event.session, root] = None
                 trim(self._visited, _MAX_VISITS)
+                # Record where this agent's Git configuration is, before the guard is installed.
                 git_settings.follow_agent(hook, root, also_unguarded=True)
                 lines.append(self._visit(event, root, is_home=root == home))
         return [f"synapse-git: {line}" for line in lines if line]
@@ -99,6 +100,7 @@ class FirstVisits:
             why = setup_scope.why_left_alone(root, self._env, began)
             if why is LeftAlone.CHANGED:
                 setup_scope.mark(self._env, common_dir, why)
+            # If only an earlier attempt has failed, try again.
             if why and why is not LeftAlone.FAILED:
                 should_report = why not in _UNREPORTED_REASONS and (starts_here or why is not LeftAlone.MADE_BY_AGENT)
                 return (

@@ -90,6 +90,7 @@ class HiddenWorktrees:
                 (subagent.worktree,) = named & possible
             elif subagent.is_isolated is None:
                 subagent.is_isolated = False
+        # `names_directory` means that the event's directory comes from an argument of this call, and so is right.
         if event.names_directory or not os.path.isdir(subagent.worktree):
             return event
         return event._replace(directory=subagent.worktree)

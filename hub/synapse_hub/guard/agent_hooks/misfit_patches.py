@@ -44,7 +44,7 @@ def check_patch(notices: Notices, work: WorkOwners, claims: ClaimChecks, run: Ho
                     # Another agent's claim would refuse a corrected patch too, so leave the refusal to the check of
                     # claims.
                     return
-                if _meets_agents_edit(file, hunks):
+                if _fails_due_to_agents_edit(file, hunks):
                     files.append(file)
     if not files or not notices.remember_if_new(run.agent, f"misfit {input_digest(run.event)}"):
         return
@@ -52,11 +52,12 @@ def check_patch(notices: Notices, work: WorkOwners, claims: ClaimChecks, run: Ho
     paths = texts.few([repo_paths.show(file.path) for file in files])
     reason = f"This patch does not apply. Failed to find its expected lines in {paths}."
     way = "Correct the patch. If you are sure that it applies, repeat it unchanged."
+    # Mark these edits as told, because the refusal describes them.
     notices.remember(run.agent, [file.key for file in files[: failed_edits.MAX_SHOWN_FILES]])
     raise Denied(Explanation(reason, (way,), tuple(failed_edits.describe(files, run.agent, quoted))))
 
 
-def _meets_agents_edit(file: OthersEdits, hunks: Sequence[PatchHunk]) -> bool:
+def _fails_due_to_agents_edit(file: OthersEdits, hunks: Sequence[PatchHunk]) -> bool:
     """Return true if a failing hunk would have applied before another agent's edit, or replaces one of its lines."""
     if not any(stored.entry.writer.agents for stored in file.changes):
         return False

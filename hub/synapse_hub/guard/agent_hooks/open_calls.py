@@ -40,6 +40,8 @@ class OpenCalls:
     """
 
     def __init__(self, stages: CallStages, sweeps: RefusedSweeps) -> None:
+        # `sweeps` unstages the user's files that an agent has staged for a refused commit, once it gives up that
+        # commit.
         self.sweeps = sweeps
         self._stages = stages
         self._lock = threading.Condition()
@@ -55,8 +57,9 @@ class OpenCalls:
         checked may still run.
         """
         key = run.agent, call_id(run.event)
+        # Some agent programs go on while a command still runs, and no hook says so.
         if run.leaves_commands:
-            self._overtake(key)
+            self._note_moved_on(key)
         with self._lock:
             is_repeated = key in self._calls and not self._calls[key].has_ended
             if not is_repeated:
@@ -169,7 +172,7 @@ class OpenCalls:
             key = agent, call.id
             (self._calls.get(key) or ToolCall(self._stages, *key)).mark_running(since)
 
-    def _overtake(self, key: _Key) -> None:
+    def _note_moved_on(self, key: _Key) -> None:
         """Note that the agent has stopped waiting for its earlier commands, because it begins the call ``key``.
 
         Commands from the model's earlier answers are abandoned. Commands that have only just begun run in parallel with
@@ -225,6 +228,7 @@ class OpenCalls:
             self._drop(call)
 
     def _drop(self, call: ToolCall) -> None:
+        # This only forgets what the call was expected to stage. If the call has run, `end` has recorded that already.
         self.sweeps.end_call(call.agent, call.id, has_run=False)
         with self._lock:
             if self._calls.get((call.agent, call.id)) is call:

@@ -5,7 +5,10 @@ Two kinds of session have a parent:
 - A "delegate" is started by another agent's foreground call, as when Claude Code runs `codex exec`. Its parent is that
   agent, the "starter".
 
-- A "worker" is started under `synapse-git run`. Its parent is the holder of that run's claim.
+- A "worker" is started under `synapse-git run`. Its parent is the holder of that run's claim. If the user has started
+  the run, and the run has generated its holder's name, then ``session.holder == session.run_name``.
+
+A "turn" is an agent's work on one prompt. With ``joins_turn``, a session's changes count as part of its parent's turn.
 """
 
 from __future__ import annotations
@@ -66,11 +69,11 @@ class Parents:
         if not session or not session.id or not run.event.prompt:
             return
         is_headless = bool(dialect.headless_arguments) and not terminals.serves_chat(session.pid, dialect)
-        request = ""
+        digest = ""
         if not run.attended and (run.unattended or is_headless) and not terminals.is_server(session.pid):
-            request = session.request or sha256(run.event.prompt.encode(errors="replace")).hexdigest()
-        if request != session.request:
-            self._sessions.put(session._replace(request=request))
+            digest = session.request or sha256(run.event.prompt.encode(errors="replace")).hexdigest()
+        if digest != session.request:
+            self._sessions.put(session._replace(request=digest))
 
     def follow_work(self, run: HookRun) -> None:
         """Credit a worker's turns and changes so far to the run that the user has started it in.
@@ -89,6 +92,7 @@ class Parents:
         session = self._sessions.get(agent)
         if session is None:
             return
+        # The starter's tool call is still waiting for this delegate.
         if self._actors.is_awaited(session):
             self._pass(session, session.starter, joins_turn=True)
         elif session.kind is ActorKind.WORKER and session.holder == session.run_name:
@@ -107,6 +111,7 @@ class Parents:
         session = self._sessions.get(delegate)
         if session is None:
             return
+        # `OVER` is the PID of a session that has ended.
         if session.pid != OVER:
             # The delegate keeps running in the background, so the starter is no longer waiting for it.
             self._sessions.put(_without_starter(session))

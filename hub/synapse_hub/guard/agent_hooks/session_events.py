@@ -102,20 +102,21 @@ class SessionEvents:
         known = self._sessions.with_id(event.harness, event.session)
         begins_session = begins and not event.subagent and _is_new(event, known, is_named=is_named)
         self._watch_other_hooks(event, hook, home)
-        begins_in = self._synced(home) if begins_session else None
-        if begins_in and event.moment is not Moment.START:
+        new_sessions_checkout = self._synced(home) if begins_session else None
+        if new_sessions_checkout and event.moment is not Moment.START:
             # End the dead sessions first, so that they count as having ended before this session began.
             self.run_upkeep()
+        # `turn` is a lock. It keeps the name from being freed between its lookup and `seen`.
         with self._sessions.turn:
-            if begins_in and not is_named:
+            if new_sessions_checkout and not is_named:
                 self._succession.leave_other_chats(event, hook.pid)
             agent = self._name(event, hook, home)
             self._sessions.seen(agent, hook.pid, home.root if home else "", begins=begins)
             if begins_session or _is_next_job(event, known):
                 self._parents.note_start(agent, hook.env)
-            if begins_in:
+            if new_sessions_checkout:
                 with suppress(CheckoutError):
-                    self._succession.begin(agent, event, begins_in)
+                    self._succession.begin(agent, event, new_sessions_checkout)
         return Author(agent, person=False)
 
     def _prepare_start(self, event: AgentEvent, hook: HookCall, home: Checkout | None, *, is_named: bool) -> None:
@@ -159,6 +160,7 @@ class SessionEvents:
 
     def _follow_session(self, run: HookRun) -> None:
         event, agent = run.event, run.agent
+        # A `ran_s` of 0 means that no command of the agent can have been running, so close any call that is still open.
         if not event.ran_s or event.moment is Moment.END:
             self._calls.abandon(agent, subagents=event.moment is Moment.END)
         self._questions.follow(run)
@@ -172,6 +174,7 @@ class SessionEvents:
             case Moment.TURN_END:
                 triggers.note_schedules(self._sessions.env, agent, event.schedules)
                 self._turn_ends.end_turn(run)
+                # Some programs exit after a turn without reporting the end of the session.
                 if DIALECTS[event.harness].silent_at_exit and (session := self._sessions.get(agent)):
                     in_thread(self._await_exit, session)
             case Moment.INTERRUPT:
@@ -276,11 +279,14 @@ class SessionEvents:
 
     def _begin_turn(self, run: HookRun) -> None:
         event, agent = run.event, run.agent
+        # For some programs, the next prompt is the first sign that the user has interrupted a turn.
         if event.prompt and DIALECTS[event.harness].silent_at_interrupt:
             self._turn_ends.catch_up(agent, run.home)
         self._turn_ends.note_activity(run)
         self._parents.note_prompt(run)
         self._turns.prompted(agent, event, run.home)
+        # The prompt may come from the user. So drop the questions that were shown in this chat, and note that the agent
+        # no longer waits for approval of its refused calls.
         if event.is_request:
             pending_calls.end_prompted(self._sessions.env, agent)
             pending_calls.move_on(self._sessions.env, agent)
@@ -336,6 +342,8 @@ def _is_new(event: AgentEvent, known: Actor | None, *, is_named: bool) -> bool:
     ``known`` is the recorded session with the event's id. If ``is_named``, the session has a chosen name or no id, and
     only a start event shows that it is new.
     """
+    # A start with the source "compact" only continues the session. `OVER` is the PID of an ended session, and 0 an
+    # unknown PID.
     starts = event.moment is Moment.START and event.source != "compact"
     if is_named:
         return starts

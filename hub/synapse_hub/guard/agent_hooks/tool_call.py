@@ -6,7 +6,8 @@ the hub's process, so a new object can end or abandon a call that began before a
 
 At a "sync point", all pending changes of a checkout are recorded in the edit history. Changes between the sync points
 before and after a call can be attributed to that call. "Places" are the checkouts that a call may touch. "Twins" are
-parallel calls that have the same input and no id.
+parallel calls that have the same input and no id. A call's "stakes" are the items for which it needs the user's
+approval.
 """
 
 from __future__ import annotations
@@ -175,7 +176,9 @@ class ToolCall:
         notices = self._guard.sessions.notices
         tell_person = partial(virtualenv_reports.tell_person, notices, run.agent)
         repointed_virtualenvs.check_removal(notices, run, intent.steps, on_unrepaired=tell_person)
+        # Wait until no other call's use of the stash conflicts with this one.
         stages.stash.enter(self, run, intent)
+        # "Shared" files are those that several agents may edit. `likely` are those that the call's scripts may write.
         shared = stages.shared_files.select(places, intent.named)
         likely = stages.shared_files.select(places, writing_commands.likely_files(intent.commands))
         with stages.shared_files.write_lock(self.agent, shared, likely):
@@ -194,6 +197,8 @@ class ToolCall:
             self._holders.expect(allowed.notices)
             self._consent.begin(running, intent, allowed, places)
             self._pulls = allowed.pulls
+            # If a dialog asks the user only about a switch or a stash that keeps these edits, the approval lasts for
+            # the rest of the prompt.
             self._kept_edits = allowed.kept_edits if approval.prompt else None
             # If the hook has timed out meanwhile, the call may already have run and ended.
             if intent.may_write and not self.has_ended:
@@ -208,6 +213,7 @@ class ToolCall:
             running = _with_start_point(running, [*allowed.places, *places], intent)
         if event.command or event.tool or running.stakes:
             stages.running.open(running)
+        # Keep the transcript's path only if the program can ask the user about the call, and the call has an id.
         self._transcript = transcripts.of(event) if event.prompts and event.call else ""
         self._twins += is_twin
         self.opened_at = time.time()
@@ -261,6 +267,7 @@ class ToolCall:
         with self._ending:
             if self.has_ended:
                 return
+            # `_openings` is empty unless the call's record in the edit history was opened.
             if self._openings and self._ran_since() is not None:
                 self.end(self._unreported_end(interrupted=interrupted))
                 return
@@ -286,6 +293,7 @@ class ToolCall:
                 return
             if self.processes.was_seen:
                 self._stages.running.note_start(self.agent, self.id)
+            # After a partial exit, the call may still go on, so it stays open.
             match self.processes.poll():
                 case Exit.FINAL:
                     self.end(self._unreported_end())
@@ -485,10 +493,12 @@ class ToolCall:
                 intent,
                 self._snapshot,
             )
+            # Pass the checkouts in which another unfinished call stashes, and this call does not.
             credit.record(stages.stash.left_to_others(self))
         if not intent.is_edit and intent.may_write:
             guard.sessions.memory.add_command(self.agent, self.began, time.time())
         stages.edit_claims.take_written(run, named, announced=intent.is_edit)
+        # The holders whose work the user has allowed the call to edit or discard, and not only to commit or stash.
         approved_holders = [item.holder for item in approved_items if item.degree >= Degree.EDIT]
         for here in run.home_and(edited):
             stages.line_notices.after_call(self.agent, here, self.began, approved_holders)
@@ -512,9 +522,9 @@ class ToolCall:
         for tips in self._branch_tips:
             stages.moved_branches.after(run.author, tips)
         self._forget_approved_worktrees()
-        self._explain_miss(run, intent, may_still_run=may_still_run)
+        self._explain_failed_edit(run, intent, may_still_run=may_still_run)
 
-    def _explain_miss(self, run: HookRun, intent: Intent, *, may_still_run: bool) -> None:
+    def _explain_failed_edit(self, run: HookRun, intent: Intent, *, may_still_run: bool) -> None:
         """Tell the agent if others' edits may explain why its command did not change a file as intended."""
         if run.event.command and intent.may_write and not may_still_run:
             # This only gives advice, so a failure does not matter.
@@ -537,6 +547,7 @@ class ToolCall:
     def _end_running(self, run: HookRun, *, has_jobs: bool) -> Sequence[ApprovalItem]:
         """Close the record that says that the call is running. Return what the user had approved for the call."""
         event = run.event
+        # An edit or a commit shows that the agent no longer waits for approval of its other refused calls.
         if not event.failed and (event.edits or "commit" in event.command.split()):
             pending_calls.move_on(self._guard.sessions.env, self.agent, _shown(event))
         if approved := self._stages.running.end(self.agent, self.id, background=event.background, has_jobs=has_jobs):
