@@ -34,19 +34,20 @@ _LINES = re.compile(r":\d[\d,-]*$")
 def findings(ctx: CheckContext, commands: Sequence[ShellCommand]) -> Iterator[Finding]:
     """Yield findings for each command that would take another writer's changes. Raises: SynapseError."""
     for own_call in filter(None, map(own_commands.own_call, commands)):
+        # The string lists the options that take a value. `parsed.after` is true if the words include `--`.
         parsed = arguments(own_call.words, "C agent hub of turn since m message F file from at")
         writers = [name for name in all_values(own_call.words, "of") if name]
         specs = own_call.words[own_call.words.index("--") + 1 :] if parsed.after else []
         match [] if parsed.has("h", "help") else parsed.operands:
             case ["commit", *operands] if writers:
                 # With --turn, an operand may be another turn, so only the words after `--` count as paths.
-                if chosen_files := _work_of_others(ctx, own_call, writers, specs if parsed.has("turn") else operands):
+                if chosen_files := _chosen_files(ctx, own_call, writers, specs if parsed.has("turn") else operands):
                     yield from chosen_files.of_commit(writers)
             case ["undo", str(writer), *_] if not parsed.has("dry-run", "committed", "with-doubtful"):
-                if chosen_files := _work_of_others(ctx, own_call, [writer], specs):
+                if chosen_files := _chosen_files(ctx, own_call, [writer], specs):
                     yield from chosen_files.of_undo(writer)
             case ["split", *_] if writers:
-                if chosen_files := _work_of_others(ctx, own_call, writers, ()):
+                if chosen_files := _chosen_files(ctx, own_call, writers, ()):
                     yield from chosen_files.of_split(writers[-1])
 
 
@@ -68,9 +69,11 @@ class _ChosenFiles:
 
     def of_commit(self, writers: Sequence[str]) -> Iterator[Finding]:
         sessions, agent = self._ctx.sessions, self._ctx.agent
+        # The changes of a session that had ended before this agent's session began count as the agent's own here.
         includes_own_changes = agent in writers or any(
             sessions.is_left_over([name], agent) for name in writers if name != YOU
         )
+        # A "joint" commit has the agent's own changes together with those of other agents.
         is_joint = includes_own_changes and YOU not in writers
         for writer in dict.fromkeys(writers):
             paths = self._paths_of(writer)
@@ -114,7 +117,7 @@ class _ChosenFiles:
         return all(any(map(written_by(partner), joined.get(path, ()))) for path in paths)
 
 
-def _work_of_others(
+def _chosen_files(
     ctx: CheckContext, own_call: OwnCall, writers: Sequence[str], specs: Sequence[Word]
 ) -> _ChosenFiles | None:
     """Return the files with uncommitted changes that match the pathspecs ``specs``, or all without ``specs``.

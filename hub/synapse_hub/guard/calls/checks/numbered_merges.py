@@ -29,6 +29,7 @@ def check(ctx: CheckContext, commands: Sequence[ShellCommand]) -> None:
         step = forge_commands.forge_step(command)
         if not step or EndsPullRequest(UNKNOWN_REVISION, removes_worktree=True) not in step.effects:
             continue
+        # `made_from` is set if the command runs in a worktree that `synapse-git new` has yet to create.
         here = ctx.checkout(step.directory) if step.directory and not command.made_from else ctx.home
         if here:
             _check_worktrees(ctx, here, command)

@@ -82,6 +82,7 @@ def _by_writer(ctx: CheckContext, here: Checkout, diff: ShellCommand) -> Iterato
     given = arguments(words[:separator], "turn agent C")
     if not given.operands and given.has("turn", "last"):
         return  # the command names no writer, and only the edit history knows whose turn it means
+    # The files with uncommitted changes, by path.
     unfinished = ctx.unfinished(here)
     for path in pathspecs.matching(here, diff.directory, words[separator + 1 :] or EVERYTHING, unfinished):
         owners = ctx.owners(unfinished[path].ownership.owners, here)
@@ -127,6 +128,7 @@ def _by_text(ctx: CheckContext, here: Checkout, applied: Application, patch: byt
             continue
         writers = state.ownership.owners
         lines = ctx.recorder(here).owned(state).lines
+        # If the file also has a change as a whole, such as a new mode, all of its owners count.
         if lines is not None and not state.ownership.whole:
             hunks = [_read_hunk(text, is_reverse=applied.is_reverse) for text in _HUNK.findall(body)]
             writers = NOBODY.union(*(_undone_by(hunk, lines) for hunk in hunks))

@@ -33,4 +33,6 @@ def is_done_with(sessions: Sessions, recorder: Recorder, agent: str, path: str) 
     # If the agent has committed nothing, the file may itself be the result of its task, such as a plan.
     commits = makers.commits_since(recorder.store, min(newest.entry.at, task.turn_start))
     key = sessions.actors.key_of(session_of(agent))
+    # A commit counts if the agent, its session or its subagent made it. So does a joint commit that includes its
+    # changes.
     return any(agent_names.related(maker.agent, agent) or key in maker.partners for maker in commits.values())

@@ -163,6 +163,7 @@ def _uses(run: HookRun, intent: Intent) -> list[_Use]:
 
 
 def _pushes(step: Step) -> bool:
+    # A `git stash` that removes changes from the files adds an entry.
     discards = any(isinstance(effect, Discards) for effect in step.effects)
     return step.name == "git stash store" or (discards and step.name.startswith("git stash"))
 

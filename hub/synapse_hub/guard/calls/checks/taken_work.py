@@ -50,6 +50,7 @@ def watch(checkouts: Checkouts, fact: Fact) -> FindTaken:
             return partial(_disturbed_checkout, here, _operation_state(here))
         case UsedWorktree(place=place):
             return partial(_removed_worktree, place.root)
+        # `foreign` has the processes of others that the call would signal.
         case SignalledProcesses(foreign):
             starts = {}
             for process in foreign:
@@ -57,6 +58,7 @@ def watch(checkouts: Checkouts, fact: Fact) -> FindTaken:
                     starts[process.pid] = running.start
             return partial(_exited, starts)
         case _:
+            # There is nothing to watch. Calling `set` gives an empty result.
             return set
 
 

@@ -18,6 +18,7 @@ from synapse_hub.shell.model.options import arguments
 def questions(consent: TakeoverConsent, agent: str, commands: Sequence[ShellCommand]) -> Iterator[ApprovalItem]:
     """Yield a question for each takeover among ``commands`` that needs the user's approval."""
     for own_call in filter(None, map(own_commands.own_call, commands)):
+        # The string lists the options that take a value.
         parsed = arguments(own_call.words, "C agent hub to")
         if not parsed.has("take-over") or parsed.has("h", "help", "to"):
             continue

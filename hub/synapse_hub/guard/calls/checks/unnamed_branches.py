@@ -3,7 +3,7 @@
 An example is ``git branch | xargs git branch -D``. The check assumes the worst case: that the command deletes every
 branch whose name could fit.
 
-The "outline" of an unknown word is its text, with a placeholder for each unknown part. See `unknown_words`.
+An unknown word is None in ``command.words``. Its "outline" is its text, with a placeholder for each unknown part.
 """
 
 from __future__ import annotations
@@ -46,6 +46,7 @@ def findings(ctx: CheckContext, commands: Sequence[ShellCommand], index: int) ->
     if not here or _lists_only_merged(command, earlier):
         return
     patterns = _patterns(command, earlier)
+    # `git update-ref` takes full ref names, so its patterns are matched against `refs/heads/NAME`.
     prefix = "" if is_branch_command else LOCAL
     candidates = []
     for branch in branch_logs.tips(here.common_dir):
@@ -126,6 +127,7 @@ def _first_endangered(ctx: CheckContext, here: Checkout, candidates: Sequence[st
     tips = branch_logs.tips(here.common_dir)
     surviving_refs = ctx.refs(here).holders(without=[LOCAL + branch for branch in candidates])
     unreachable = set(rev_lists.commits(here, "--branches", "--not", *surviving_refs))
+    # The list of commits is cut off at a limit. Beyond that, any candidate may lose commits.
     is_complete = len(unreachable) < rev_lists.MAX_COMMITS
     for branch in candidates:
         may_lose = tips.get(branch) in unreachable or not is_complete

@@ -3,7 +3,7 @@
 An example is ``git worktree remove --force "$dir"``. The check assumes the worst case: that the command removes every
 linked worktree whose folder name could fit.
 
-The "outline" of an unknown word is its text, with a placeholder for each unknown part. See `unknown_words`.
+An unknown word is None in ``command.words``. Its "outline" is its text, with a placeholder for each unknown part.
 """
 
 from __future__ import annotations
@@ -31,6 +31,7 @@ def findings(ctx: CheckContext, commands: Sequence[ShellCommand]) -> Iterator[Fi
     for name, directory, outline in dict.fromkeys(_removals(commands)):
         patterns = [*map(unknown_words.name_pattern, unknown_words.alternatives(outline))]
         here = ctx.checkout(directory) if directory else ctx.home
+        # Skip the main worktree, which is listed first.
         for root in file_lookups.worktree_roots(here)[1:] if here else ():
             fits = any(fnmatchcase(os.path.basename(root), pattern) for pattern in patterns)
             if fits and verdict_on_removal(ctx, root) is not Permission.ALLOW:
@@ -69,6 +70,7 @@ def _removes_listed_folders(command: ShellCommand, listings: Sequence[ShellComma
     """
     if command.program != "rm" or None not in command.words:
         return False
+    # `order.repeats` is true in a loop. The unknown words that `xargs` adds have no outline.
     is_fed = command.order.repeats or not command.outlines or any(map(command.is_fed_by, listings))
     return is_fed and arguments(command.words[1:], "").has("r", "R", "recursive")
 

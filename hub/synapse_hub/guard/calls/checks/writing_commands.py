@@ -48,6 +48,7 @@ def holds(call: Call, path: str, agent_pid: int) -> bool:
     if call.ended or call.will_fail or age_s > _MAX_HOLD_S:
         return False
     write_count = sum(_writes(step, path) for step in call.steps or ())
+    # The call does not write the file, or its only write has already happened.
     if write_count == 0 or (write_count == 1 and _was_written(path, since=call.began)):
         return False
     if age_s < _START_S:
@@ -58,6 +59,7 @@ def holds(call: Call, path: str, agent_pid: int) -> bool:
 def _writes(step: WritingStep, path: str) -> bool:
     if os.fsencode(path) in step.targets:
         return True
+    # A script that cannot write has no `text`. A `NAMED` step writes only the files that it names or mentions.
     only_reads = step.kind is StepKind.SCRIPT and not step.text
     return step.reach is WriteExtent.NAMED and not only_reads and step.has_mention(path, by_its_end=False)
 

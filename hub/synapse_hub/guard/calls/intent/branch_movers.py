@@ -171,6 +171,8 @@ def _moved_branches(command: ShellCommand, step: Step, *, discards: bool) -> lis
         return []
     branches = []
     for outer in step.effects:
+        # `IfPath` is a word that may name a file or a revision, as in `git checkout WORD`. Only a revision can move a
+        # branch.
         for effect in outer.otherwise if isinstance(outer, IfPath) else (outer,):
             if isinstance(effect, MovesBranch):
                 branches.append("" if effect.branch == UNKNOWN_REVISION else effect.branch)

@@ -30,6 +30,7 @@ class Intent:
         reason: a few words that describe the call in reports. They include none of its arguments.
         edit_directory: the directory to which the paths in the tool's input or in the patch are relative.
         edits: the files that an edit tool or a patch changes.
+        steps: for each of ``commands``, its name and its predicted effects.
         changes: the files that ``commands`` say they change.
         writes: which files the call may change besides ``edits`` and ``changes``.
         discards: the call may discard uncommitted changes.
@@ -98,6 +99,7 @@ def without_command(event: AgentEvent) -> Intent:
 
     Parsing is of no use once a command has run, because its words may then refer to different files.
     """
+    # `event.tool` is set for a tool other than an edit or the shell that may write files, such as an MCP tool.
     if event.tool:
         return Intent(texts.safe(event.tool, most=60), event.directory, event.edited_paths, writes="anything")
     if event.edits and not event.command:

@@ -22,6 +22,7 @@ _VERBS_WITHOUT_STASH = ("clean", "mv", "push", "reset", "rm", "stash", "switch")
 def of(intent: Intent) -> CallKind:
     if not intent.commands:
         return CallKind.TYPES if intent.is_edit else CallKind.UNKNOWN
+    # The commands that may write files besides those that they name.
     writing = [command for command in intent.commands if programs.writes_besides(command) != "nothing"]
     # An agent may stash its changes in one worktree and pop them in another. In the second worktree those changes must
     # count as part of the agent's turn, or `undo` would not find them. So such a call is not ONLY_GIT.
@@ -38,6 +39,7 @@ def of(intent: Intent) -> CallKind:
 def _only_moves_lines(command: ShellCommand) -> bool:
     """Return true for a stash, pull or rebase that neither writes new lines nor discards any."""
     verb = programs.git_verb(command)
+    # A word is None if only the shell knows its value.
     if verb not in ("stash", "pull", "rebase") or None in command.words:
         return False
     given = _arguments_after_verb(command)

@@ -49,6 +49,8 @@ class NearbyWorktrees:
                 roots.add(repo_paths.innermost(worktrees, directory))
         if command.program in ("git", "synapse-git"):
             roots.update(self.reached)
+        # A word is None, and a change has no path, if only the shell knows the value. A scope that "may stray" can also
+        # discard changes in any other worktree.
         has_unknown_operands = None in command.words or any(not change.path for change in command.changes)
         return _scope(roots, may_stray=not is_located or has_unknown_operands or finds_files)
 
