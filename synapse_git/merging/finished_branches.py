@@ -34,4 +34,5 @@ def is_finished(known: Bases, ref: str, root: str, state_env: Mapping[str, str])
     if pushed is None or pushed.ref in known.mainlines.refs:
         return False
     sessions = agent_names.sessions(state_env) if root else ()
+    # A session's `places` are the roots of the checkouts in which it was started.
     return all(session.is_over() for session in sessions if root in session.places)
