@@ -71,8 +71,11 @@ def of_agent(store: Store, here: Checkout, agent: str) -> Comparison | None:
     The branch of ``here`` is preferred, and then the most recent branch. Main is chosen only if there is no other
     branch. Return None if none of those branches exists any more.
     """
-    with_lines = (LastPlace(root, "") for root in whereabouts.with_lines(store, here.common_dir, written_by(agent)))
-    places = dict.fromkeys((*whereabouts.last_places(store, agent), *with_lines))
+    # Search the worktrees of the agent's last session first, and then those with its uncommitted changes.
+    with_uncommitted = (
+        LastPlace(root, "") for root in whereabouts.with_lines(store, here.common_dir, written_by(agent))
+    )
+    places = dict.fromkeys((*whereabouts.last_places(store, agent), *with_uncommitted))
     on_main = None
     for root, name in sorted(places, key=lambda place: place.root != os.path.realpath(here.root)):
         if whereabouts.is_worktree_of(here.common_dir, root):
@@ -89,6 +92,7 @@ def of_agent(store: Store, here: Checkout, agent: str) -> Comparison | None:
 def _compare(here: Checkout, branch: Branch, known: dict[str, Branch]) -> Comparison:
     if not known:
         raise CheckoutError("there is no branch with a commit yet. To see what is uncommitted: synapse-git diff")
+    # `line` is the long-lived branch that the branch will most likely be merged into.
     line = bases.read(here.common_dir).of(branch.ref, branch.commit).line
     main = branches.of_ref(line.local or line.published, known)
     # Consider both the local and the remote-tracking main. A branch on top of origin/main has commits that the local
@@ -97,6 +101,7 @@ def _compare(here: Checkout, branch: Branch, known: dict[str, Branch]) -> Compar
     base = ancestry.merge_base(here.common_dir, branch.commit, *main_tips) if branch.commit else ""
     for commit in main_tips if base else ():
         part = merged_branches.merged_part(here.common_dir, branch.commit, commit)
+        # If main got some commits by a squash or a rebase, start after the last of them.
         if part.is_rewritten and ancestry.contains(here.common_dir, part.last, base):
             base = part.last
     return Comparison(branch._replace(name="") if branch.is_detached else branch, main, base)
@@ -122,6 +127,7 @@ def patch(
     branch, _, base = comparison
     has_worktree = bool(branch.root) and os.path.lexists(f"{branch.root}/.git")
     root = os.path.realpath(branch.root if has_worktree else here.root)
+    # The edit history's id of the worktree, or 0 if it has none or the branch has no worktree.
     worktree_id = next((worktree.id for worktree in store.worktrees() if has_worktree and worktree.root == root), 0)
     with closing(GitObjects(here.common_dir)) as objects:
         work = Work(store, worktree_id, WorkingTree(root, checkout.at(root), objects))

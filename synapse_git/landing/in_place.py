@@ -38,18 +38,22 @@ def rebase(invocation: LandContext, pull: Pull, steps: Steps, outcome: LandResul
     """
     here = invocation.checkout
     with pull_report.failures_in(outcome):
+        # A rebase is unfinished here, and `land` may continue it. `start` is the commit at which it began.
         if start := stopped_rebase.own_start(invocation, pull):
             # The base may have moved since the rebase stopped, so another rebase follows below.
             _continue_rebase(invocation, pull, start, steps, outcome)
         move_main.wait_for_commit(here.root)
-        # In the main checkout, a stopped rebase would block everybody.
+        # In the main checkout, a stopped rebase would block everybody. In a linked worktree, the obstacles are another
+        # agent who works there, and uncommitted edits.
         if not checkout.is_linked_worktree(here.root) or rebase_obstacles.in_checkout(invocation):
             return False
         local = branches.current(here, pull.local.name)
         checks.check_checkout(invocation, local)
         with approval.applicant(invocation) as caller:
+            # There is no plan if nothing would change. The `question` is what the user must approve, if anything.
             plan = pull_plan.make(here, pull._replace(local=local), caller)
             question = plan and pull_plan.question(here, plan, caller)
+        # Our Git hook would refuse one of the rebased commits, because somebody has claimed (reserved) its files.
         if plan and rebase_obstacles.claimed(invocation, plan):
             return False
         pull_report.describe(invocation, pull, plan, outcome, is_in_place=True)
@@ -58,6 +62,7 @@ def rebase(invocation: LandContext, pull: Pull, steps: Steps, outcome: LandResul
             if question:
                 approval.require_for_pull(invocation, question.reason, question.ids)
             _start_rebase(invocation, pull, plan, steps, outcome)
+    # Warn if the branch still has commits that a forced push has removed from its upstream.
     outcome.notes += pull_report.on_withdrawn(here, pull, outcome)
     return True
 
@@ -66,6 +71,7 @@ def _start_rebase(invocation: LandContext, pull: Pull, plan: PullPlan, steps: St
     if not plan.local.is_checked_out_at(plan.local.commit):
         raise NotLanded(Reason.BUSY, "it has changed meanwhile", "Repeat the command")
     dropped = pull_report.dropped(invocation.checkout, plan)
+    # A note says why `rebase.updateRefs` must not move the other branches that point to the rebased commits.
     if note := stacked_branches.why_they_stay(invocation, plan):
         outcome.notes.append(note)
     outcome.notes += stopped_rebase.begin(invocation, steps, pull, plan, may_move_others=not note)
@@ -92,6 +98,7 @@ def _finish(invocation: LandContext, start: str, plan: PullPlan | None, steps: S
     """Update the submodules and report the finished rebase. ``start`` is the commit that HEAD was at before."""
     here = invocation.checkout
     outcome.status, outcome.commit = Status.LANDED, refs.head(here.git_dir)
+    # Bring the edit history, our record of who changed which file, up to date.
     people.record_changes(invocation, here.root)
     outcome.notes += submodules.follow(here, steps, here.root, start)
     if note := lock_files.note_after_pull(here.root, branches.changes(here, start, outcome.commit)):

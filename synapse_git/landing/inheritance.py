@@ -30,6 +30,8 @@ def checked_commits(invocation: LandContext, branch: Branch, main: Branch) -> li
     """
     commits = branches.unmerged(invocation.checkout, branch, main)
     _check_dropped(invocation, branch, main, commits)
+    # A commit is abandoned if its source branch has dropped or reworded it, or was deleted. If the agent's own session
+    # made such a commit, `seen_by` marks it as not inherited.
     if any(commit.is_abandoned for commit in commits):
         with approval.applicant(invocation) as agent:
             return permission.seen_by(agent, commits)
@@ -44,6 +46,7 @@ def check_merge(invocation: LandContext, branch: Branch, main: Branch) -> None:
     """
     common_dir = invocation.checkout.common_dir
     if mainlines.read(common_dir).of_ref(main.ref):
+        # `with_rewritten` also lists the commits whose changes the base already has under other ids.
         commits = inherited_commits.unmerged(
             common_dir, branch.ref, branch.commit, main.ref, main.commit, with_rewritten=True
         )
@@ -54,7 +57,9 @@ def check_approved(
     here: Checkout, landing: approval.LandingApproval, branch: Branch, main: Branch, commits: Sequence[UnmergedCommit]
 ) -> None:
     """Raise Refused if an agent would land inherited commits without the user's approval of those commits."""
+    # Commits of the base's local or remote counterpart need no approval, nor do those that their source has pushed.
     inherited = permission.needing_a_yes(commits)
+    # `is_needed` is true if the caller is an agent that may not land freely.
     if inherited and landing.is_needed:
         advice = _advice_to_drop(here, branch, main, commits, inherited)
         landing.require(permission.against_commits(branch, commits), branch, main, inherited, advice)
@@ -126,6 +131,7 @@ def _advice_to_drop(
         # No single cut separates the unwanted commits from the branch's own commits.
         advice = f"To leave that out{combine.merge_warning(here, branch, main, main.commit)}, drop it in"
         command = f"git rebase -i {texts.shell_operand(main.name)}"
+    # `root` is the branch's worktree, if it has one.
     if branch.root:
         return f"{advice}: {combine.in_its_worktree(here, branch, command)}"
     return f"{advice}: git switch {texts.shell_operand(branch.name)} && {command}"

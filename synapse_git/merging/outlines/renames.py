@@ -18,6 +18,7 @@ def counterpart(
     def lines_of(candidate: str) -> list[bytes]:
         return _lines(contents, version_of(candidate))
 
+    # With `may_grow=False`, the similarity is measured against the longer of the two texts, as in Git.
     found = same_file.matches(path, _lines(contents, version), candidates, lines_of, may_grow=False)
     return found[0] if found else ""
 

@@ -55,6 +55,7 @@ class CrowdedFiles:
         counts = Counter(path for changed in changes.values() for path, letter in changed.items() if letter == "M")
         crowded = [path for path, count in counts.items() if count >= MIN_SIDES]
         for path, rules in attributes.of_all(root, crowded).items():
+            # Leave the files that Git merges in another way, such as binary files, to Git.
             if rules.merge not in ("text", "driver"):
                 continue
             commits = [commit for commit, changed in changes.items() if changed.get(path) == "M"]
