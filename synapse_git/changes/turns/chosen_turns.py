@@ -157,8 +157,8 @@ class TurnWork(Work):
                 return True
         return False
 
-    def _relabelled(self, path: str, state: FileState) -> FileState:
-        """Return ``state`` with the agent's changes attributed to its turns."""
+    def _with_adjusted_owners(self, path: str, state: FileState) -> FileState:
+        """Override `Work`'s method: return ``state`` with the agent's changes attributed to its turns."""
         key = (path, state.base, state.copy.blob)
         if key not in self._known:
             file = self._ordinary_work.file(path) if any(map(written_by(self.agent), state.ownership.owners)) else None
