@@ -14,8 +14,10 @@ def predicted_conflicts(here: Checkout, main: Branch, waiting: Sequence[Branch])
     """Map each branch, including main, to the branches that it conflicts with. Raises: CheckoutError."""
     base = Side(main.name, commit=main.commit, is_base=True)
     sides = [Side(branch.name, commit=branch.commit) for branch in waiting]
+    # A `Side` is one input of the trial merges. A conflict identifies its two sides by their `party`.
     names = {side.party: side.branch for side in (base, *sides)}
     rivals: dict[str, set[str]] = {name: set() for name in names.values()}
+    # Predict the merges of `land`, which resolves changelog conflicts, rather than those of a forge such as GitHub.
     for conflict in search.find(here, base, sides, by_forge=False).conflicts:
         if conflict.certain:
             first, second = names[conflict.ours], names[conflict.theirs]

@@ -49,6 +49,7 @@ def plan(
                 _list_commits(invocation, known[name], destinations, method, outcome)
     names = [name for name, outcome in outcomes.items() if outcome.status is Status.PLANNED]
     ordered = []
+    # Branches can conflict only if they go into the same base, so order each such group separately.
     for into in dict.fromkeys(outcomes[name].into for name in names):
         group = [known[name] for name in names if outcomes[name].into == into]
         base = destinations.plan(group[0]).main() if into else destinations.main()
@@ -154,6 +155,7 @@ def _plan_all(
     long_lived = mainlines.read(invocation.checkout.common_dir)
     outcomes = {}
     for name, outcome in _plan_chosen(invocation, candidates, destinations).items():
+        # `Reason.REMOTE` here means that the route of a pull request could not be worked out from the last fetch.
         is_in_doubt = outcome.failure is not None and outcome.failure.reason is Reason.REMOTE
         # The plan uses no network. The real landing fetches from the remote, which may resolve this doubt.
         if is_in_doubt and not predict and not long_lived.is_long_lived(name):

@@ -46,6 +46,7 @@ def land_all(
     queue.
     """
     with _first_in_queue(invocation, chosen) as lock:
+        # Delete the files that were saved from removed worktrees, once they are old enough.
         set_aside.remove_expired(invocation.checkout.common_dir)
         lander = Lander(invocation, lock, method, destinations, approval)
         lander.recover()
@@ -72,6 +73,7 @@ def land_upstream(invocation: LandContext, pull: Pull, *, dry_run: bool) -> Land
     here, say = invocation.checkout, invocation.reporter.message
     outcome = LandResult(pull.name, "", into=pull.local.name)
     if dry_run:
+        # Passing None in place of a runner for Git commands makes this a dry run.
         upstream.bring_in(invocation, pull, None, outcome)
         return outcome
     if pull.is_rebase:

@@ -54,13 +54,14 @@ def pull(here: Checkout, known: dict[str, Branch], name: str) -> Pull | None:
     ref = FETCHED + name.removeprefix("refs/").removeprefix("remotes/")
     if ref == current.upstream:
         return Pull(current, ref)
-    lines = mainlines.read(here.common_dir)
+    long_lived_branches = mainlines.read(here.common_dir)
     if not git.commit_id(here.root, ref) or find(known, name, here.root):
         return None
     # A pull runs no tests, so it must not be used to bring a feature into main. Apart from its upstream, a long-lived
-    # branch may pull only its own copy on a remote.
-    long_lived = lines.of_ref(current.ref)
-    return Pull(current, ref) if long_lived in (None, lines.of_ref(ref)) else None
+    # branch may pull only its own copy on a remote. `of_ref` returns the long-lived branch that a local or remote ref
+    # belongs to, or None.
+    long_lived = long_lived_branches.of_ref(current.ref)
+    return Pull(current, ref) if long_lived in (None, long_lived_branches.of_ref(ref)) else None
 
 
 def rebase(here: Checkout, known: dict[str, Branch], base: str) -> Pull:

@@ -40,6 +40,7 @@ def _base_of_last_landing(here: Checkout, branch: Branch) -> str:
     """
     for result in reversed(results.read(here.common_dir)):
         if result.branch == branch.name and result.by_pr and result.into:
+            # For a pull request, `into` is a remote branch such as `origin/main`.
             if result.is_inferred or result.into.partition("/")[2] in mainlines.MAIN_NAMES:
                 return ""
             earlier_tips = reflogs.commits(here.common_dir, branch.ref)

@@ -51,6 +51,7 @@ def reaches_back(common_dir: str, ref: str, log: Sequence[RefMove], target: Targ
     if not log:
         return False
     oldest = log[-1]
+    # `target` is the remote branch. If it is tracked, its remote-tracking ref has a reflog that records our pushes.
     for move in reflogs.of(common_dir, target.branch.ref) if target.is_tracked else ():
         if move.commit == target.tip and move.message == "update by push":
             # This clone pushed the tip. The branch may have been deleted and recreated since, so check that its reflog
@@ -77,9 +78,12 @@ def dropped_by_push(
         replaced: commits that may be dropped, together with their ancestors.
     """
     compare = Rewrites(common_dir, main.commit, [*replaced, *_other_branches(common_dir, target)])
+    # Without `by_copying`, only the content counts. With it, a commit also counts as kept if the branch has a rebased
+    # or cherry-picked copy of it.
     dropped = compare.dropped(target.tip, branch.commit, by_copying=False)
     if not dropped or branch.commit in continuing_tips(common_dir, compare, target.tip, moves):
         return []
+    # The push loses something. Name the commits that have no copy, or else all whose changes are missing.
     return compare.dropped(target.tip, branch.commit, by_copying=True) or dropped
 
 

@@ -32,6 +32,8 @@ def why_not_own(here: Checkout, branch: Branch, main: Branch, target: Target, en
     log = reflogs.of(here.common_dir, branch.ref)
     starting_moves = own_commits.before_first_commit(log)
     if reflogs.created_from(log) == "HEAD":
+        # The branch's own reflog does not say where HEAD was, so add the entry of HEAD's reflog at which the work
+        # began.
         starting_moves += own_commits.start_of_head(here.common_dir, branch)
     for remote in remotes.names(here.common_dir):
         namesake = remotes.RemoteBranch(remote, branch.name)
@@ -47,6 +49,7 @@ def why_not_own(here: Checkout, branch: Branch, main: Branch, target: Target, en
         # one.
         if is_fetched or pushed_commits.by_others(here, env, unmerged, "--not", "--remotes"):
             return "it began as a copy of a fetched branch or pull request"
+    # The remote branch to push to already exists, and the reflog does not show how the local branch was created.
     if target.tip and not reflogs.created_from(log):
         return f"it may be a copy of {repo_paths.show(target.short)}, since its reflog does not show that it began here"
     return ""

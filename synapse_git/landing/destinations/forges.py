@@ -48,6 +48,7 @@ class _Forge(ABC):
         self._address = address
         self._directory = directory
         self._env = {**env, **_NO_PROMPTS}
+        # Name the repository only if necessary. Otherwise the choice is best left to the program.
         self._repository_option = ["--repo", f"https://{address.repository}"] if address.is_ambiguous else []
 
     def open_requests(self) -> list[_OpenRequest] | None:

@@ -71,6 +71,7 @@ def started(steps: Steps, main: Branch, new: str, message: str) -> Iterator[Head
     """
     arguments = ["-c", "core.filesRefLockTimeout=2000", "update-ref", "-m", message, "--stdin"]
     with (
+        # Record the update, so that Git's lock files can be removed if Git is killed.
         ref_locks.recorded(main.root, main.ref, new),
         tempfile.NamedTemporaryFile() as errors,
         steps.start_git(main.root, arguments, errors.name) as git,

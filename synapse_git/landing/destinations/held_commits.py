@@ -34,6 +34,7 @@ def check_remote_branches(here: Checkout, branch: Branch, main: Branch, pushed_a
         with suppress(NotLanded):
             view.fetch(other_branch)
         tip = git.commit_id(here.common_dir, ref)
+        # Check again, because the fetch may have moved or deleted the ref.
         if not tip or not _refs_sharing_commits(here, branch, main, ref):
             continue
         if not merged_branches.has_changes_of(here.common_dir, main.commit, tip):
@@ -47,6 +48,7 @@ def check_remote_branches(here: Checkout, branch: Branch, main: Branch, pushed_a
 def _refs_sharing_commits(here: Checkout, branch: Branch, main: Branch, pattern: str) -> list[str]:
     """Return the refs that match ``pattern`` and contain an unmerged commit of the branch."""
     last = merged_branches.merged_part(here.common_dir, branch.commit, main.commit).last
+    # `last` is the branch's last commit whose changes main has, possibly from a squash or a rebase.
     unmerged = commit_lists.parents(here.common_dir, branch.commit, f"^{last}", f"^{main.commit}")
     oldest = [commit for commit, parents in unmerged.items() if unmerged.keys().isdisjoint(parents)]
     if not oldest:

@@ -21,13 +21,15 @@ def check(common_dir: str, branch: Branch, main: str) -> None:
     """Refuse the branch unless its base is ``main``, the local branch to be moved. Raises: NotLanded, CheckoutError."""
     known = bases.read(common_dir)
     base = known.of(branch.ref, branch.commit)
+    # `base.lines` has the long-lived branches that could be the base. Accept the branch if `main` is the only one. If
+    # `main` is not long-lived, the repository's main branch stands in for it.
     if base.lines == (known.mainlines.of_ref(LOCAL + main) or known.mainlines.main,):
         return
     if base.why is BaseReason.ITSELF:
         fix = f"To land it all the same: {_land_command(main, branch)}"
         raise NotLanded(Reason.BASE, "it is a long-lived branch, and nobody has said that it goes into another", fix)
-    commands = "    Or: ".join(_command_to_land_on(line, branch) for line in base.lines[:_MAX_NAMED])
-    names = texts.few([repo_paths.show(line.name) for line in base.lines])
+    commands = "    Or: ".join(_command_to_land_on(mainline, branch) for mainline in base.lines[:_MAX_NAMED])
+    names = texts.few([repo_paths.show(mainline.name) for mainline in base.lines])
     if not base.is_clear:
         detail = f"its base is not clear: it forks from a commit of {names}"
         raise NotLanded(Reason.BASE, detail, f"Name the branch to land on: {commands}")
@@ -35,12 +37,12 @@ def check(common_dir: str, branch: Branch, main: str) -> None:
     raise NotLanded(Reason.BASE, detail, f"To land it there: {commands}")
 
 
-def _command_to_land_on(line: Mainline, branch: Branch) -> str:
-    """Return the command that lands ``branch`` on ``line``. It first creates ``line`` locally if necessary."""
-    if line.local:
-        return _land_command(line.local.short, branch)
-    create = f"git branch {texts.shell(line.name)} {texts.shell(line.published.short)}"
-    return f"{create} && {_land_command(line.name, branch)}"
+def _command_to_land_on(mainline: Mainline, branch: Branch) -> str:
+    """Return the command that lands ``branch`` on ``mainline``. It first creates ``mainline`` locally if necessary."""
+    if mainline.local:
+        return _land_command(mainline.local.short, branch)
+    create = f"git branch {texts.shell(mainline.name)} {texts.shell(mainline.published.short)}"
+    return f"{create} && {_land_command(mainline.name, branch)}"
 
 
 def _land_command(name: str, branch: Branch) -> str:

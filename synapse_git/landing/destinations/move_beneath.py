@@ -69,6 +69,7 @@ def move(steps: Steps, main: Branch, new: str, edited: Sequence[str], message: s
             return _move_once(steps, main, new, edited, message)
         except (Unmergeable, NotLanded, CheckoutError, OSError) as error:
             leftovers = half_moves.resolve(steps, main.root)
+            # Retry only if somebody was writing a file just then, and everything could be undone.
             if leftovers or attempt == _ATTEMPTS or not isinstance(error, BeingWritten):
                 failure = _failure(main, error)
                 failure.fix = leftovers or failure.fix
@@ -99,6 +100,7 @@ def run_post_merge(steps: Steps, main: Branch) -> list[str]:
 def _move_once(steps: Steps, main: Branch, new: str, edited: Sequence[str], message: str) -> bool:
     with ExitStack() as stack:
         tree = stack.enter_context(work_merges.working_tree(main.root))
+        # If this process is killed, a watchdog process runs `half_moves` to clean up.
         stack.enter_context(watchdog.if_killed(half_moves.__name__, main.root, detached=True))
         update = stack.enter_context(head_update.started(steps, main, new, message))
         stack.enter_context(index.locked(tree, _LOCK_PATIENCE_S))

@@ -35,6 +35,7 @@ def fast_forward(here: Checkout, steps: Steps, main: Branch, commit: str) -> Don
     """Move ``main`` to ``commit``, unless it has moved meanwhile or a changed file is in the way."""
     variables = {"ref": main.ref, "old": main.commit, "new": commit}
     for _ in range(_ATTEMPTS):
+        # Record the update, so that Git's lock files can be removed if Git is killed.
         with ref_locks.recorded(main.root or here.root, main.ref, commit):
             done = steps.run(
                 main.root or here.common_dir, _FAST_FORWARD if main.root else _UPDATE_REF_ONLY, **variables

@@ -57,14 +57,14 @@ class Proposal(NamedTuple):
             return f"{summary}\n\n{_truncate(self._template(templates), _MAX_TEMPLATE_BYTES)}".strip()
         return summary
 
-    def _template(self, places: Sequence[str]) -> str:
+    def _template(self, templates: Sequence[str]) -> str:
         """Return the first of the templates that ``base_commit`` has as a regular file, or ''."""
-        for place in places:
-            folder = os.path.dirname(place)
+        for template in templates:
+            folder = os.path.dirname(template)
             paths = [f"{folder}/"] if folder else []
             for row in git.output(self.common_dir, "ls-tree", "-z", self.base_commit, "--", *paths).split("\0"):
                 mode_type_id, _, path = row.partition("\t")
-                if mode_type_id.startswith("100") and path.lower() in (place, f"{place}.md", f"{place}.txt"):
+                if mode_type_id.startswith("100") and path.lower() in (template, f"{template}.md", f"{template}.txt"):
                     words = ["-C", self.common_dir, "cat-file", "blob", mode_type_id.split()[2]]
                     return decode(git.run(words, git.scrubbed(os.environ)))
         return ""
