@@ -79,6 +79,8 @@ class LiveRemoteView(RemoteView):
         return self._tips[branch]
 
     def tip(self, target: Target) -> str:
+        # A target is tracked if Git fetches from the same address that it pushes to. Otherwise no remote-tracking ref
+        # shows its commit.
         if target.is_tracked:
             return self._update(target.branch)
         ref = f"refs/heads/{target.name}"
@@ -88,6 +90,7 @@ class LiveRemoteView(RemoteView):
         return tip
 
     def default(self, remote: str) -> str:
+        # This is called for its side effect: it stores the default branch that the remote names.
         self._list_refs(remote, remote, remote)
         return self.known_default(remote)
 

@@ -191,6 +191,7 @@ class Divergence(NamedTuple):
 def divergence(here: Checkout, branch: Branch, main: Branch) -> Divergence:
     """Compare two branches that have a common history. Raises: CheckoutError."""
     part = merged_branches.merged_part(here.common_dir, branch.commit, main.commit)
+    # `part.base` is Git's merge base. `part.last` is the last merged commit, which is a later one after a squash merge.
     merges = count(here, branch.commit, f"^{part.last}", f"^{main.commit}", merges="only")
     return Divergence(behind=part.base != main.commit, has_merges=bool(merges))
 

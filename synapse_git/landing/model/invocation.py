@@ -42,6 +42,7 @@ class Reporter(Protocol):
 
 def test_command_of(here: Checkout) -> str:
     """Return the test command, or '' if none is set. A submodule without one uses its superproject's command."""
+    # `outer` is the outermost superproject of a submodule, and otherwise the checkout itself.
     return settings.LAND_TEST.get(here.outer.settings | here.settings)
 
 

@@ -13,7 +13,10 @@ if TYPE_CHECKING:
 
 
 class Status(StrEnum):
-    """How the landing of a branch ended. The values appear in the output of ``land --json``."""
+    """How the landing of a branch ended. The values appear in the output of ``land --json``.
+
+    `ALREADY` means that there was nothing to merge. `PLANNED` means that the landing was only planned, as in a dry run.
+    """
 
     LANDED = "landed"
     PUSHED = "pushed"

@@ -52,9 +52,11 @@ def _began_on_base(known: Bases, branch: Branch, log: Sequence[RefMove]) -> bool
     """
     if not reflogs.created_from(log) or any(move.message.startswith(_JUMPS) for move in log[:-1]):
         return False
+    # The reflogs show that the branch was created from a long-lived branch.
     if known.origins.start(branch.ref):
         return True
     creation = log[-1]
+    # Otherwise, check in the base's own reflogs whether it was at that commit before the branch was created.
     for ref in known.of(branch.ref, branch.commit).line.refs:
         for move in reflogs.of(known.mainlines.common_dir, ref.name):
             if move.commit == creation.commit and move.at < creation.at:

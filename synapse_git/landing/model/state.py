@@ -25,7 +25,7 @@ _MAX_BYTES = 64 << 20
 class Running(NamedTuple):
     """A test run in progress, for the branch ``ref`` in the worktree ``root``.
 
-    Only earlier releases set ``detached_at``.
+    Only earlier releases set ``detached_at``. They did so when they detached that worktree to test main in it.
     """
 
     root: str

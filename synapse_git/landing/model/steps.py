@@ -56,6 +56,7 @@ class Steps:
         self._lock = lock
 
     def acting_for(self, agent: str) -> Steps:
+        """Return a runner whose Git commands our hooks attribute to ``agent``."""
         return Steps({**self.env, "SYNAPSE_AGENT": agent}, self._lock)
 
     def with_settings(self, settings: Mapping[str, str]) -> Steps:
@@ -63,7 +64,10 @@ class Steps:
         return Steps(hook_forwarding.with_settings(self.env, settings), self._lock)
 
     def with_hooks(self, git_dir: str, folder: str, *, without: Collection[str]) -> Steps:
-        """Return a runner in which Git takes its hooks from ``folder``. See `hook_forwarding.redirected`."""
+        """Return a runner in which Git takes its hooks from ``folder``.
+
+        ``without`` names the hook events for which the hooks in Git's configuration are turned off.
+        """
         return Steps(hook_forwarding.redirected(git_dir, self.env, folder, without=without), self._lock)
 
     def run(self, directory: str, script: str, **variables: str) -> Done:

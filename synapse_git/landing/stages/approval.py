@@ -30,7 +30,10 @@ from synapse_git.repo import commit_lists
 
 @contextmanager
 def applicant(invocation: LandContext) -> Iterator[permission.Applicant]:
-    """Yield the caller as a `permission.Applicant`, and keep the edit history open during the block."""
+    """Yield the calling agent, with the means to look up what it has done.
+
+    The edit history stays open during the block.
+    """
     from synapse_git.history import opening  # slow to load, and only agents need it
 
     caller, here = invocation.caller, invocation.checkout
@@ -82,6 +85,7 @@ class LandingApproval:
             if not reason:
                 return
             affected = permission.meant_branches(self._here, self._request, chosen)
+            # A branch that was started from another unmerged branch "inherits" its commits, which would land too.
             inherited_reason, inherited = permission.against_inherited(
                 self._here, affected, lambda branch: destinations.plan(branch).main(), agent
             )
@@ -150,6 +154,8 @@ class LandingApproval:
         return permission.against_request(here, request) or permission.against_branches(here, request, chosen, agent)
 
     def _is_approved(self, inherited: Sequence[UnmergedCommit] = ()) -> bool:
+        # `way` says whether the landing moves the base or opens a pull request. An approval is valid for only one of
+        # the two.
         return self._shown_ids().issuperset(landing_question.ids(self._request.way, inherited=inherited))
 
     def _has_unseen_commits(self, branch: Branch, main: Branch) -> bool:
@@ -173,6 +179,7 @@ class LandingApproval:
         """Return the ids of everything about branches that the user has approved for the running tool call."""
         caller = self._invocation.caller
         approved = pending_calls.approved(caller.hub, process_calls.own(caller.hub, caller.agent))
+        # The empty item serves only to select the approvals of its topic.
         return consent.shown_ids(approved, ApprovalItem("", Topic.BRANCH))
 
     def _refusal(

@@ -39,6 +39,7 @@ def advice(invocation: LandContext, candidate: Candidate, in_the_way: Collection
     main = candidate.main
     try:
         states = _tracked_states(main.root)
+        # `mode` is None for an untracked file.
         changes = [change for change in worktree_changes.find(main.root) if change.mode is not None]
         if not _survives_stash(main.root, states, changes, in_the_way):
             return ""
@@ -106,6 +107,7 @@ def _applies_cleanly(invocation: LandContext, main: Branch, changes: Sequence[Di
         entries = worktree_changes.entries(main.root, changes, Attributes(here.common_dir), merger.read_one)
         (edited,) = merger.commit([NewCommit([main.commit], entries=entries)])
         (merged,) = merger.merge([(commit, edited)])
+    # A string is Git's error message.
     return not isinstance(merged, str) and not merged.conflicts
 
 
