@@ -6,7 +6,7 @@ places are stored in the state directory, where a sandboxed agent cannot change 
 
 Only two environments count as the user's: the shell that runs `install`, and that of an agent's program which no other
 agent has started. Scripts often set ``GIT_CONFIG_GLOBAL=/dev/null`` for a single call. If we stored that value, the
-edit history would copy files that the user's configuration excludes.
+edit history (our record of changes to files) would copy files that the user's configuration excludes.
 
 ``HOME`` is not stored. People change it to give an agent another account, and do not mean to drop our settings.
 """
@@ -25,9 +25,9 @@ _FILES = ("GIT_CONFIG_GLOBAL", "GIT_CONFIG_SYSTEM")
 _NO_SYSTEM = "GIT_CONFIG_NOSYSTEM"
 _VARIABLES = (*_FILES, _NO_SYSTEM, "XDG_CONFIG_HOME")
 _RECORD = Format(version=1, max_bytes=16 << 20)
-# The record has two tables, both keyed by common git dir. `_CURRENT` has the places that the hub uses. `_PERSONS` has
-# the places of the user's own shell.
-_CURRENT, _PERSONS = "current", "persons"
+# The record has two tables, both keyed by common git dir. `_CURRENT` has the places that the hub uses. `_USERS_SHELL`
+# has the places of the user's own shell.
+_CURRENT, _USERS_SHELL = "current", "persons"
 _MAX_REPOSITORIES = 5000
 
 Places = Mapping[str, str]
@@ -70,7 +70,7 @@ def remember_persons(env: Mapping[str, str], root: str) -> None:
     """
     places = of(env, root)
     if not is_remembered(env, root, places):
-        _store(env, root, places, (_CURRENT, _PERSONS))
+        _store(env, root, places, (_CURRENT, _USERS_SHELL))
 
 
 def with_persons(env: Mapping[str, str], root: str, places: Places) -> Places:
@@ -79,7 +79,7 @@ def with_persons(env: Mapping[str, str], root: str, places: Places) -> Places:
     An agent that is started from the desktop lacks the variables that the user's shell exports. Raises: NewerFile.
     """
     completed = dict(places)
-    for name, value in _stored(env)[_PERSONS].get(_repository(root), of(env)).items():
+    for name, value in _stored(env)[_USERS_SHELL].get(_repository(root), of(env)).items():
         if name not in completed and (name == _NO_SYSTEM or os.path.exists(value)):
             completed[name] = value
     return completed
@@ -123,7 +123,7 @@ def _stored(env: Mapping[str, str]) -> Mapping[str, dict[str, Places]]:
 def _read(path: str, _stamp: files.Stamp) -> Mapping[str, dict[str, Places]]:
     """Read both tables. ``_stamp`` only serves as a cache key, so that a changed file is read again."""
     document = _RECORD.read(path)
-    return {table: _valid_rows(document.get(table)) for table in (_CURRENT, _PERSONS)}
+    return {table: _valid_rows(document.get(table)) for table in (_CURRENT, _USERS_SHELL)}
 
 
 def _valid_rows(table: object) -> dict[str, Places]:

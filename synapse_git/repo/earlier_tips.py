@@ -40,7 +40,8 @@ def of_ref(common_dir: str, ref: str) -> list[str]:
 def of_pushed(lines: Mainlines, name: str) -> list[str]:
     """Return the most recent former tips of the branch ``name`` on all remotes, without its present tips.
 
-    The list is empty for a long-lived branch, such as main. Raises: CheckoutError.
+    ``lines`` is a snapshot of the repository's branches. The list is empty for a long-lived branch, such as main.
+    Raises: CheckoutError.
     """
     tips, present = [], set()
     for remote in lines.remotes:

@@ -119,6 +119,7 @@ def _read_cache(common_dir: str, key: str) -> dict[str, ForkPoint]:
 
 
 def _write_cache(common_dir: str, key: str, answers: dict[str, ForkPoint]) -> None:
+    # Write no cache into a repository that does not have our Git hooks installed.
     if not layout.has_guard(common_dir):
         return
     trim(answers, _MAX_ANSWERS)

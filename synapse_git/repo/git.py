@@ -30,7 +30,7 @@ _SETTINGS = ("-c", "core.fsmonitor=")
 _NO_LOCKS = "--no-optional-locks"
 # `scrubbed` keeps these variables. They only locate the user's settings, and do not select a repository. Hooks read the
 # settings from the same files.
-_FILES = ("GIT_CONFIG_GLOBAL", "GIT_CONFIG_SYSTEM", "GIT_CONFIG_NOSYSTEM")
+_CONFIG_VARIABLES = ("GIT_CONFIG_GLOBAL", "GIT_CONFIG_SYSTEM", "GIT_CONFIG_NOSYSTEM")
 
 IN_UTF_8 = "--encoding=UTF-8"
 LOG = ("log", "--no-show-signature", "--no-follow", "--root", "--no-color", "--no-notes", IN_UTF_8)
@@ -96,7 +96,7 @@ def scrubbed(env: Mapping[str, str]) -> dict[str, str]:
 
     The result also makes Git's messages English, since we never show one to the user unprocessed.
     """
-    clean = {key: value for key, value in env.items() if not key.startswith("GIT_") or key in _FILES}
+    clean = {key: value for key, value in env.items() if not key.startswith("GIT_") or key in _CONFIG_VARIABLES}
     clean["LC_ALL"] = "C"
     return clean
 
@@ -107,6 +107,7 @@ def in_directory(directory: str, env: Mapping[str, str]) -> Mapping[str, str]:
     If ``directory`` is a git dir, the environment names it explicitly, as ``--git-dir`` would. Git refuses to discover
     a git dir by itself if the user has set ``safe.bareRepository=explicit``.
     """
+    # An "embedded" git dir may have come with a project's files, so leave it to Git's own safety check.
     if "GIT_DIR" in env or not layout.is_git_dir(directory) or layout.is_embedded(directory):
         return env
     # Git sets these same variables when it discovers a git dir. GIT_IMPLICIT_WORK_TREE=0 keeps Git from taking the

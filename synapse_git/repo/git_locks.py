@@ -26,6 +26,7 @@ def may_be_held(lock: str, common_dir: str, checkout_root: str) -> bool:
         with suppress(psutil.Error, OSError):
             if process.name() != "git" or process.create_time() > made_at + START_PRECISION_S:
                 continue
+            # These long-running helpers are not taken for the holder of a lock.
             is_helper = not {"cat-file", "fsmonitor--daemon", "credential-cache--daemon"}.isdisjoint(process.cmdline())
             if not is_helper and any(repo_paths.covers(root, process.cwd()) for root in roots):
                 return True

@@ -23,6 +23,7 @@ from synapse_git.repo.settings import POLICIES, Setting, SettingType
 FILE = ".synapse.toml"
 MAX_FILE_BYTES = 65_536
 
+# The settings that the tracked file may have, each with its name in that file.
 _KEYS = POLICIES | {settings.SHARE: "guard.share", settings.LAND_BASES: "land.bases"}
 _TABLES = ("guard", "watch", "land")
 # How similar a name must be to a known name to count as its misspelling. Swapping two letters in a word of four gives
@@ -59,10 +60,11 @@ class Policy:
         auto_claim: whether editing an unclaimed path claims it.
         pre_push: how to treat a push of files that others have claimed: ``off``, ``warn`` or ``refuse``.
         on_conflict: what to do if an agent's command discards another agent's changes: ``report`` or ``restore``.
-        land_agents: what an agent may land without the user's approval: anything (``allow``), its own branch if a test
-            command is set (``tested``), or nothing (``ask``).
+        land_agents: what an agent may land (merge) without the user's approval: anything (``allow``), its own branch if
+            a test command is set (``tested``), or nothing (``ask``).
         show_task: whether the start of an agent's first prompt is stored, to be shown as its task.
-        share_at_most: the patterns to which the tracked file limits `sharing`, or None if it sets no limit.
+        share_at_most: the tracked file lets several agents edit a file together only if it matches these patterns. None
+            means that it sets no limit.
         looser: the settings in the tracked file that are ignored because they would weaken the guard.
         warnings: what to print at a commit or a landing if the file has keys that this release cannot apply.
         team: the team that the tracked file names. It is '' if there is none, or if the user wants no reminder.
@@ -99,7 +101,9 @@ class Policy:
 
     def release_on(self, task_id: str) -> str:
         """Return when a task's claim is released automatically: ``manual`` (never), at ``commit`` or at ``merge``."""
+        # An automatic claim is one that was taken when an agent edited a file, without anybody asking for it.
         usual = self._release_on or ("commit" if ClaimKind.of(task_id) is ClaimKind.AUTOMATIC else "manual")
+        # Take the later of the two. `words` has the order commit, merge, manual.
         return max(usual, self._at_least, key=settings.RELEASE_ON.words.index)
 
 

@@ -83,6 +83,8 @@ def in_files(here: Checkout) -> list[LeftMarker]:
                 continue
             blobs = (stages.get(_BASE, ""), stages[_OURS], stages[_THEIRS])
             sides = [objects.read(blob, _MAX_FILE_BYTES) or b"" for blob in blobs]
+            # The empty version stands in for HEAD's. HEAD may have the leftover markers itself, so it must not excuse
+            # them.
             if line := _first_new_marker([_read(here.root, path), b"", *sides], _marker_size(here.root, path)):
                 markers.append(LeftMarker(path, line))
     return markers
