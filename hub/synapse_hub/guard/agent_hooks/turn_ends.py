@@ -4,7 +4,7 @@ A "turn" is an agent's work on one prompt. A hook reports the normal end of a tu
 often has no hook, so we also read the agent program's log of the conversation, the "transcript".
 
 A "teammate" is a subagent that stays after its turn, and waits for messages. The session that it works for is its
-"lead".
+"lead". An agent is a subagent if ``agent != session_of(agent)``.
 """
 
 from __future__ import annotations
@@ -88,6 +88,7 @@ class TurnEnds:
         if not event.subagent:
             session_processes.note_work(self._sessions, agent, event.process, calls_tool=event.moment is Moment.BEFORE)
         transcript, session = transcripts.of(event), self._working.get(session_of(agent))
+        # A subagent that reports its session's transcript has none of its own.
         if event.subagent and session and session.transcript == transcript:
             transcript = ""
         if agent != session_of(agent) and agent not in self._working:
@@ -115,6 +116,7 @@ class TurnEnds:
         self._close_turn(run)
         self._notice_failed_prompt(agent)
         self._working.pop(agent, None)
+        # `left_running` has the background tasks that outlast the turn, or is None if the program does not report them.
         goes_on = not event.error and not _PART_OF_TURN.isdisjoint(_kinds(event.left_running or ()))
         if not event.subagent and not goes_on:
             self._turns.answered(agent, event, run.home)
@@ -251,14 +253,17 @@ class TurnEnds:
             else:
                 # The prompt may have been typed during a turn, and that turn goes on.
                 is_task = bool(failed.text) and agent_tasks.summary(failed.text) == task.shown
+                # `task.is_new` means that the last turn's prompt has set the agent's task.
                 has_begun_turn = is_task and task.is_new and failed.at > task.turn_start
             if failed.is_blocked and has_begun_turn:
                 self._turns.withdraw_prompt(agent, task.turn_start)
 
     def _close_turn(self, run: HookRun) -> None:
+        # Some programs still report an interrupted command shortly after the end of the turn.
         if late_hook_s := DIALECTS[run.event.harness].late_hook_s:
             self._calls.await_commands(run.agent, late_hook_s)
         self._calls.abandon(run.agent)
+        # If the agent has given up a refused commit, unstage the user's files that it had staged for that commit.
         self._calls.sweeps.restore_if_given_up(run.agent, run.home)
         if run.event.left_running is not None:
             self._note_background(session_of(run.agent), run.event.process, run.event.left_running)

@@ -32,7 +32,8 @@ from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.transport import receipts
 
 _LESSON = "synapse-git: To take back this turn's edits, type just: undo"
-_TAUGHT = "undo key"
+# The marker that is stored for a session once the hint has been shown.
+_LESSON_SHOWN = "undo key"
 _NOT_FOR_MODEL = "synapse-git: The prompts above that a hook stopped were commands for it. Do not act on them."
 _RECORDING_WAIT_S = 3.0
 _POLL_S = 0.05
@@ -57,6 +58,8 @@ class TypedKeys:
 
         Raises: CheckoutError.
         """
+        # `arguments` is empty unless the prompt is a key. `block` is how this program keeps a prompt from the model, if
+        # it can.
         arguments, block = run.event.typed_command, dialect.prompt_block
         if not (arguments and block and run.home) or not settings.KEYS.is_on(run.home.settings):
             return ""
@@ -91,14 +94,14 @@ class TypedKeys:
 
     def _lesson(self, run: HookRun) -> str:
         notices = self._sessions.notices
-        if not run.home or not settings.KEYS.is_on(run.home.settings) or notices.has_told(run.agent, _TAUGHT):
+        if not run.home or not settings.KEYS.is_on(run.home.settings) or notices.has_told(run.agent, _LESSON_SHOWN):
             return ""
         # If the turn has ended with an error, the agent program does not show the hook's answer.
         if run.event.error:
             return ""
         with suppress(CheckoutError):
             if attendance.is_attended(self._sessions, run) and _has_uncommitted_edits(self._store(run.home), run.agent):
-                receipts.current().on_delivery(lambda: notices.remember(run.agent, [_TAUGHT]))
+                receipts.current().on_delivery(lambda: notices.remember(run.agent, [_LESSON_SHOWN]))
                 return _LESSON
         return ""
 
@@ -108,6 +111,7 @@ class TypedKeys:
         return block.not_run(run.event.prompt, why)
 
     def _tell_model(self, run: HookRun, dialect: Dialect) -> None:
+        # Some programs leave a blocked prompt in the conversation, where the model reads it with the next prompt.
         if dialect.keeps_blocked_prompts:
             self._sessions.notices.add(run.agent, _NOT_FOR_MODEL)
 
@@ -125,6 +129,8 @@ class TypedKeys:
 
         Only the timing shows that. Sessions without a user are exempt, because a script may well send a key at once.
         """
+        # `hides_queue` means that the program reports a queued prompt only after the turn, as if it had just been
+        # typed.
         if not dialect.hides_queue or run.agent not in self._idle_since:
             return False
         idle_s = time.monotonic() - self._idle_since[run.agent]
@@ -150,9 +156,9 @@ class TypedKeys:
             work = Work.of(watched.recorder)
             recorded = turns.of(work.store, agent)
             with closing(TurnStates(work)) as states:
-                step = next_turn.newest_undoable(work.store, states, recorded, "", self._env)
+                undoable = next_turn.newest_undoable(work.store, states, recorded, "", self._env)
                 for turn in reversed(recorded):
-                    if step and turn.number == step.turn.number:
+                    if undoable and turn.number == undoable.turn.number:
                         break
                     if states.of(turn) is TurnState.NO_CHANGES:
                         return True

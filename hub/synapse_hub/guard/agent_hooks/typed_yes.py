@@ -4,7 +4,8 @@ This is for agent programs that have no permission dialog. When the agent has fi
 we show the user the calls that wait for approval. If the next prompt is the word `allow`, those calls are approved, and
 the agent is told to repeat them. Start at `TypedYes.follow`.
 
-A call "is an offer" if it was refused once, and the agent has not repeated it to ask for approval.
+A call "is an offer" if it was refused once, and the agent has not repeated it to ask for approval. A call's "stakes"
+are the items for which it needs approval.
 """
 
 from __future__ import annotations
@@ -80,7 +81,7 @@ class TypedYes:
             # The agent is working again, so the question is outdated. We may have missed the hook of the prompt.
             if not event.subagent:
                 self._shown.pop(run.agent, None)
-            return run._replace(takes_word=self._takes_word(run, dialect)), []
+            return run._replace(takes_word=self._can_type_allow(run, dialect)), []
         if event.subagent or event.moment not in (Moment.PROMPT, Moment.TURN_END, Moment.INTERRUPT):
             return run, []
         shown = self._shown.pop(run.agent, None)
@@ -92,7 +93,7 @@ class TypedYes:
 
     def _show(self, run: HookRun, dialect: Dialect) -> list[str]:
         """Return the lines that ask the user to approve this turn's refused calls, and remember those calls."""
-        if run.event.error or not self._takes_word(run, dialect):
+        if run.event.error or not self._can_type_allow(run, dialect):
             return []
         calls = _without_given_up(self._questions_of_turn(run.agent))
         # If the agent's last message does not ask for approval, leave out the calls that it has moved on from, or has
@@ -121,7 +122,7 @@ class TypedYes:
             self._allow(run.agent, shown.calls)
             return run._replace(event=event._replace(prompt="")), ["synapse-git: Allowed, for this request."]
         may_mean_yes = is_word or (shown is not None and event.is_request)
-        if not may_mean_yes or not self._questions_of_turn(run.agent) or not self._takes_word(run, dialect):
+        if not may_mean_yes or not self._questions_of_turn(run.agent) or not self._can_type_allow(run, dialect):
             return run, []
         notices.add(run.agent, _NOTHING_ALLOWED)
         if is_word:
@@ -142,8 +143,9 @@ class TypedYes:
         calls = [call for call in pending_calls.stored(self._env) if session_of(call.agent) == session]
         return [call for call in calls if call.stakes and not call.allowed and call.at > request_start]
 
-    def _takes_word(self, run: HookRun, dialect: Dialect) -> bool:
+    def _can_type_allow(self, run: HookRun, dialect: Dialect) -> bool:
         """Return true if typing `allow` would work in this session."""
+        # `KEYS` is the setting that lets us handle typed words such as `undo` and `allow`.
         if not dialect.takes_typed_yes or not run.home or not settings.KEYS.is_on(run.home.settings):
             return False
         # Codex runs no prompt hook until its user has trusted the hook. So we must have seen a typed prompt already.
@@ -152,6 +154,7 @@ class TypedYes:
 
     def _is_typed(self, run: HookRun) -> bool:
         """Return true if the prompt comes from a user, and not from a script or another agent."""
+        # A session has "starters" if another agent has started it.
         if not attendance.is_attended(self._sessions, run) or self._sessions.actors.starters(run.agent):
             return False
         return run.event.trigger.origin is Origin.PERSON

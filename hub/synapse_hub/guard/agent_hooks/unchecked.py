@@ -70,7 +70,7 @@ def answer(arguments: Sequence[str], payload: bytes, directory: str, why: str, *
         event_name = dialect.own_event(document, event_name)
         agent_event = dialect.read(document, event_name)
         agent_event = agent_event._replace(directory=os.path.realpath(agent_event.directory or directory))
-        if dialect.prompt_block and _is_key(agent_event):
+        if dialect.prompt_block and _is_our_typed_command(agent_event):
             reason = f"{texts.safe(why, most=None)}\nTo find the cause: synapse-git doctor"
             return dialect.prompt_block.not_run(agent_event.prompt, reason)
         discards = agent_event.moment is Moment.BEFORE and _may_discard(agent_event)
@@ -93,12 +93,13 @@ def _answer(dialect: Dialect, agent_event: AgentEvent, event_name: str, why: str
     root = guarded_root(agent_event.directory)
     if root and agent_event.moment is Moment.BEFORE:
         unchecked_calls.record(os.environ, root, why)
+    # Put the warning into the hook before the tool if the program reads notes there, and otherwise into the one after.
     if root and agent_event.moment == (Moment.BEFORE if dialect.tells_before else Moment.AFTER):
         return dialect.tell(f"synapse-git: this call was not checked against the work of others: {why}", event_name)
     return dialect.allow() if agent_event.moment is Moment.BEFORE else {}
 
 
-def _is_key(event: AgentEvent) -> bool:
+def _is_our_typed_command(event: AgentEvent) -> bool:
     """Return true if the prompt is a command such as `undo` that the hub might have handled.
 
     This is only what can be told without the edit history.
@@ -128,6 +129,8 @@ def _needs_check(event: AgentEvent) -> bool:
     for command in read(event.command, event.directory) if event.command else ():
         step = table.step_of(command)
         places += [change.path or event.directory for change in command.changes]
+        # Writes and removals are covered by `command.changes`. Any other known effect counts for the command's
+        # directory.
         if any(not isinstance(effect, (Unknown, Writes, Removes)) for effect in step.effects):
             places.append(step.directory or event.directory)
     return any(map(guarded_root, places))
@@ -143,6 +146,7 @@ def _may_discard(event: AgentEvent) -> bool:
     removed: list[str] = []
     for step in map(table.step_of, commands):
         for effect in step.effects:
+            # The paths at which this one effect may discard something. '' is a path that only the shell knows.
             places = table.endangered(replace(step, effects=(effect,)))
             guarded = [place for place in places if guarded_root(place or event.directory)]
             if guarded and not isinstance(effect, Removes):

@@ -23,10 +23,14 @@ def check(whereabouts: Whereabouts, run: HookRun) -> None:
     # If this check fails, the call's other checks must still run.
     with suppress(CheckoutError, TooComplex):
         if run.home:
-            if worktree_is_gone := whereabouts.compare_checkout(run, run.home.outer):
-                raise Denied(Explanation(worktree_is_gone, (_REPEAT,)))
+            # This returns a text only if the agent's worktree was removed, and the call would use another checkout's
+            # branch.
+            if worktree_gone_text := whereabouts.compare_checkout(run, run.home.outer):
+                raise Denied(Explanation(worktree_gone_text, (_REPEAT,)))
             whereabouts.compare_branch(run, run.home)
         for here in places_using_branch(run):
+            # `compare_branch` queues a notice if the branch was switched. Take that notice back, and refuse with its
+            # text instead.
             whereabouts.compare_branch(run, here)
             if switch := whereabouts.take_switch(run.agent, here):
                 notice, text = switch

@@ -28,7 +28,7 @@ from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.threads import in_thread
 
 _MAX_PER_PROMPT = 10
-_COUNTED = "permitted wait "
+_WAIT_KEY_PREFIX = "permitted wait "
 # The tool arguments that a permitted wait may have. Any other argument may widen the permission, as
 # `dangerouslyDisableSandbox` does.
 _PLAIN_ARGUMENTS = frozenset({"command", "description", "run_in_background", "timeout"})
@@ -59,10 +59,11 @@ class WaitCalls:
         if run.event.moment is Moment.BEFORE and printed_waits.is_mentioned(run.event.command):
             self._sessions.waiters.expect(run.agent)
         if run.event.is_request:
-            self._notices.forget_key(run.agent, *self._notices.told_keys(run.agent, _COUNTED))
+            self._notices.forget_key(run.agent, *self._notices.told_keys(run.agent, _WAIT_KEY_PREFIX))
 
     def permit(self, run: HookRun, dialect: Dialect) -> bool:
         """Return true if the call is a wait that may run without the user's approval, and count that wait."""
+        # `waits_after` is set for a program in which a background hook can wake the agent.
         if not dialect.program.waits_after or not self._is_attempt(run, dialect):
             return False
         arguments = run.event.arguments
@@ -81,6 +82,7 @@ class WaitCalls:
         if home := hook.env.get(codex_rules.HOME_VARIABLE):
             env[codex_rules.HOME_VARIABLE] = os.path.join(hook.directory, home)
         if run.home and _is_printed_wait(run):
+            # Do not run a wait that Codex's rules forbid, or for which they require approval.
             is_restricted = codex_rules.restrict(shlex.split(run.event.command), run.home.root, env)
             if not is_restricted and self._start(run, env):
                 return _BEGUN
@@ -96,6 +98,8 @@ class WaitCalls:
         # when it wakes.
         if run.event.subagent or (session and session.is_spawned):
             return False
+        # A program is woken either by a background hook (`waits_after`), or by a command that queues a prompt
+        # (`queue`).
         if dialect.program.waits_after:
             return attendance.is_attended(self._sessions, run)
         # A session whose name the user has chosen has no stored record, so we could not end its wait when the session
@@ -116,10 +120,10 @@ class WaitCalls:
         The count is stored with the notices, so that it survives a restart of the hub.
         """
         with self._lock:
-            count = len(self._notices.told_keys(agent, _COUNTED))
+            count = len(self._notices.told_keys(agent, _WAIT_KEY_PREFIX))
             if count >= _MAX_PER_PROMPT:
                 return False
-            self._notices.remember(agent, [f"{_COUNTED}{count}"])
+            self._notices.remember(agent, [f"{_WAIT_KEY_PREFIX}{count}"])
             return True
 
     def _start(self, run: HookRun, env: dict[str, str]) -> bool:

@@ -56,6 +56,7 @@ class CallConsent:
         """Remember the approval that ``call`` has used, and HEAD and the stash as they are before it runs."""
         if call.stakes:
             self._refs_before = {here: _refs(here) for here in (*places, *allowed.places)}
+            # If the user is asked in the agent program's dialog, the answer is not known yet. `end` handles that case.
             if not call.was_prompted:
                 self._answers.remember(call.agent, call.stakes, call.began)
         elif not allowed.is_confirmed and (intent.named or intent.discards or intent.commits_or_pushes):

@@ -37,10 +37,12 @@ def of_held(
 ) -> Iterator[Finding]:
     """Yield the finding for the files from `held_by_edits`, if there is one. Nothing is logged yet.
 
-    The finding names the holders, so that the table of rights can decide as it would for their changes.
+    The finding names the holders, so that the table of rights can decide as it would for their changes. ``is_edit`` is
+    true if the call writes the files, and ``quotes`` if it quotes the lines that it changes.
     """
     problem = ctx.claims.judge_edit(ctx.agent, here, [*held], tells_holder=False)
     if problem:
+        # Name the holders only if all conflicting claims were taken by edits, and none was asked for.
         is_only_edits = bool(problem.get("conflicts")) and not problems.explicit_conflicts(problem)
         yield Finding("", Claimed(here, problem, tuple(held.values()) if is_only_edits else (), is_edit, quotes))
 
@@ -86,6 +88,7 @@ def tell_holders(ctx: CheckContext, decision: Decision) -> bool:
             for harm in harms:
                 if harm.holder.name in ctx.claims.holders_by_edits(ctx.agent, here, harm.item):
                     paths.add(here.spell(harm.item))
+            # `judge_edit` logs the refusal as a side effect.
             is_logged |= bool(ctx.claims.judge_edit(ctx.agent, here, sorted(paths)))
     return is_logged
 

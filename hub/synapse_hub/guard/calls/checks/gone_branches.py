@@ -27,6 +27,7 @@ def feed_command(command: ShellCommand, earlier: Sequence[ShellCommand]) -> bool
     """Return true if the command's unknown arguments come from one listing of branches, filtered for ``gone``."""
     sources = [source for source in earlier if command.is_fed_by(source) and source.words]
     listings = [git_verb(source) for source in sources if source.program not in _TEXT_FILTERS]
+    # A word is None if only the shell knows its value.
     has_other_names = command.words.count(None) > 1
     return listings in (["branch"], ["for-each-ref"]) and not has_other_names and any(map(_selects_gone, sources))
 

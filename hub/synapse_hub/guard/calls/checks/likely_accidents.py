@@ -29,6 +29,7 @@ def first_refusal(ctx: CheckContext, findings: Iterable[Finding]) -> Explanation
         match finding.fact:
             case _ if finding.correction is not None:
                 continue  # Git refuses this command by itself
+            # An amend on another branch would replace somebody else's commit that is already on main.
             case MainAmend(commit):
                 keys = [f"amend of {commit.id}"]
             case DroppedCommits(commits=commits):
