@@ -58,6 +58,7 @@ def is_blocked(there: Checkout, branch: Branch, main: Branch) -> bool:
     for root in filter(None, (branch.root, main.root)):
         if not os.path.isdir(root) or operations.unfinished(checkout.at(root)):
             return True
+    # `leftovers` are files that earlier test runs have created. They do not count as uncommitted work.
     if branch.root and uncommitted_files.changed_paths(branch.root, state.read(there).leftovers.get(branch.root, {})):
         return True
     if not _plain_base(there, branch, main):
@@ -92,6 +93,7 @@ def _conflicts(here: Checkout, branch: Branch, main: Branch) -> list[str]:
     """List the files in which the commits conflict, except changelogs, which `land` may resolve."""
     with suppress(CheckoutError), trial_merge.opened(here.root, here.common_dir, here.settings) as merger:
         (merged,) = merger.merge([(main.commit, branch.commit)])
+        # A string is Git's error message.
         if not isinstance(merged, str):
             return sorted(path for path in merged.conflicts if not sharing.is_changelog(path))
     return []

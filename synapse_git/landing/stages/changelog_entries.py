@@ -29,6 +29,7 @@ _MAX_ATTRIBUTES_BYTES = 1 << 20
 
 def mergeable(here: Checkout, branch: Branch, main: Branch) -> dict[str, bytes]:
     """Map each changelog that conflicts only because of new entries to its merged content. Raises: CheckoutError."""
+    # `last` is the branch's last commit whose changes main has, possibly from a squash or a rebase.
     base = merged_branches.merged_part(here.common_dir, branch.commit, main.commit).last
     main_changes, branch_changes = (branches.changes(here, base, tip) for tip in (main.commit, branch.commit))
     merged = {}

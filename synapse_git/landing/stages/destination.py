@@ -41,7 +41,8 @@ class Destinations(Protocol):
         """The name that `main` has as a local branch. That local branch need not exist."""
 
     @property
-    def by_pr(self) -> bool: ...
+    def by_pr(self) -> bool:
+        """True if branches are pushed for pull requests, and false if they land on a local branch."""
 
     def main(self) -> Branch:
         """Return the default branch to land on, as this repository has it now. A branch may have another base."""

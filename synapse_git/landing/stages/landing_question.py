@@ -39,7 +39,8 @@ def about_tips(here: Checkout, tips: Mapping[str, str]) -> str:
 def ids(way: str, tips: Iterable[str] = (), inherited: Sequence[UnmergedCommit] = ()) -> tuple[str, ...]:
     """Return the ids for what the question shows.
 
-    They name the way of landing, the last commit of each branch, and the other branches whose commits would land too.
+    They name the ``way`` of landing, such as "pull request", and the last commit of each branch. They also name the
+    other branches whose commits (``inherited``) would land too.
     """
     sources = inherited_commits.by_source(inherited)
     return (f"land by {way}", *(_TIP + commit for commit in tips), *(f"land commits of {name}" for name in sources))

@@ -63,6 +63,7 @@ def _is_own_remote_branch(here: Checkout, branch: Branch, target: RemoteBranch) 
 
     Either it has the same name, or ``branch`` was pushed there and no other local branch has that name.
     """
+    # A "permanent" branch has a name that teams usually keep, such as `dev` or `qa`.
     if mainlines.read(here.common_dir).is_long_lived(target.name) or mainlines.is_permanent(target.name):
         return False
     if target.name == branch.name:

@@ -37,6 +37,7 @@ def check(invocation: LandContext, root: str) -> None:
     if borrowed and os.path.lexists(f"{root}/node_modules"):  # `prepare` would not overwrite that directory
         fix = f"Remove its incomplete node_modules, and run: synapse-git prepare {texts.shell(root)}"
     if not leads_back.own_virtualenvs(root):
+        # Find the active Python environments that lie outside the worktree and import from the main checkout.
         active = leads_back.pythons_into(main_root, root, _as_the_tests_see(invocation, invocation.caller.env))
         borrowed += filter(virtualenvs.is_virtualenv, active)
     if borrowed:

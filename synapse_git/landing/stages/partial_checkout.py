@@ -40,6 +40,7 @@ def put_back(here: Checkout, steps: Steps, root: str, old: str, new: str) -> str
     if not still_changed:
         return ""
     advice = f"Git may have left {texts.few([*map(repo_paths.show, still_changed)])} half written"
+    # The letter A means that only the new commit has the file, so HEAD has no version to restore.
     if tracked := [texts.shell(path) for path in still_changed if changes.get(path, "A") != "A"]:
         command = f"git -C {texts.shell(root)} --literal-pathspecs checkout HEAD -- {' '.join(tracked)}"
         advice += f". Unless somebody has edited them, restore them: {command}"

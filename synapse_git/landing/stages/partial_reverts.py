@@ -21,6 +21,8 @@ def check(here: Checkout, branch: Branch, main: Branch) -> None:
     Landing the branch's later commits would drop the reverted changes from the branch too.
     """
     part = merged_branches.merged_part(here.common_dir, branch.commit, main.commit)
+    # `taken_back` pairs each file in which main has undone merged changes with the commit that undid them. `last` is
+    # the branch's last merged commit.
     if not part.taken_back:
         return
     # The branch was squashed into main, and Git's merge base is older than that squash. A plain merge therefore treats

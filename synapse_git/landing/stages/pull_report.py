@@ -60,6 +60,7 @@ def describe(
             _report_nothing_new(here, pull, outcome)
         return
     if pull.is_rebase:
+        # Keep the commits of a stopped rebase that this command has already finished.
         outcome.commits = [*incoming(here, plan.local.commit, plan.fetched.commit), *outcome.commits]
         warning = combine.merge_warning(here, plan.local, plan.fetched, plan.base)
         if warning and not (is_in_place and pull_plan.is_on(here, "rebase.rebaseMerges")):

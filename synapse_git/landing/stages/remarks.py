@@ -50,6 +50,7 @@ def _on_tests(invocation: LandContext, branch: Branch, outcome: LandResult) -> I
     later_count = branches.count(invocation.checkout, f"{outcome.commit}..{branch.ref}") if has_moved else 0
     if later_count:
         yield f"{later_count} commit{'s' if later_count > 1 else ''} arrived during the tests, and did not land"
+    # `outcome.root` is '' if the branch was tested in a temporary worktree. There is then nothing to report.
     yield from changed_by_tests(outcome.root, {})
     yield from own_sources.warnings(invocation, outcome)
 

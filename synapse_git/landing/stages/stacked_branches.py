@@ -24,6 +24,7 @@ def why_they_stay(invocation: LandContext, plan: PullPlan) -> str:
     here = invocation.checkout
     moved = _moved_by_git(here, plan)
     for branch in moved:
+        # A "permanent" branch has a name that teams usually keep, such as `dev` or `qa`.
         if mainlines.read(here.common_dir).is_long_lived(branch.name) or mainlines.is_permanent(branch.name):
             return _note(moved, f"{branch.shown} is a long-lived branch")
         with approval.applicant(invocation) as caller:
@@ -45,6 +46,7 @@ def _moved_by_git(here: Checkout, plan: PullPlan) -> list[Branch]:
     """List the branches that ``rebase.updateRefs`` would move: those at a rebased commit that are not checked out."""
     if not pull_plan.is_on(here, "rebase.updateRefs"):
         return []
+    # `plan.cut` is the upstream that `git rebase` is given.
     rebased = set(commit_lists.ids(here.root, plan.local.commit, f"^{plan.cut}"))
     return [branch for branch in branches.read(here).values() if branch.commit in rebased and not branch.root]
 
