@@ -99,6 +99,7 @@ class FileCarrier:
                 self._redirected.append(path)
             elif self._names_original(content):
                 self._leading_back.append(path)
+        # `content` is also empty for a file that is too large to search. Such a file is copied as it is.
         if relocated == content and (keeps_time or not content):
             mirror.copy_file(source, target)
         elif mirror.put_file(target, relocated, stat.S_IMODE(os.stat(source).st_mode)):

@@ -40,6 +40,7 @@ class Carrier:
         self._environment = environment
         self._relocation = relocation
         self._progress = progress
+        # If the original is a linked worktree, paths into the main checkout must move to the copy too.
         full_relocation = of_sources(relocation, original)
         self._files = FileCarrier(original, root, full_relocation)
         # Sources that exist only in the original, such as an ignored clone of a library, stay in use there.
@@ -70,6 +71,7 @@ class Carrier:
         for path in environment.dependencies:
             if path not in kept:
                 self._copy_dependency(path, mirror.make_parents(into, path))
+        # `included` has the files that `.worktreeinclude` lists.
         included = {*environment.included}
         for path in environment.files:
             source = f"{self._original}/{path}"
@@ -97,6 +99,7 @@ class Carrier:
             stays_in_original = self.sources.path(path) == path != self._relocation.path(path)
             if stays_in_original and not repo_paths.covers(os.path.realpath(virtualenv), os.path.realpath(path)):
                 yield f"Python still imports from {repo_paths.show(path)}, which Git ignores and the copy lacks"
+        # A "snapshot" is a package that was installed from a directory, but not as editable.
         for name, directory in editable_installs.snapshots(virtualenv).items():
             if self.sources.path(directory) != directory:
                 yield (

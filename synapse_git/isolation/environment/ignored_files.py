@@ -203,6 +203,7 @@ def listed_for_copies(root: str) -> list[str]:
 
 def _small_files(root: str, ignored: Iterable[str]) -> Iterator[str]:
     """Yield the small files to copy. From an ignored directory, take only the settings files directly inside it."""
+    # These rules say which paths a tool can rebuild. Such paths are not copied.
     rules = RecordingRules.read(root)
     for path in ignored:
         full = f"{root}/{path}"

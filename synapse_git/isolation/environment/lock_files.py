@@ -97,6 +97,8 @@ def _locks_of(environment: Environment, path: str) -> list[str]:
     if project.endswith("vendor"):  # as in vendor/bundle
         project, name = os.path.split(project)
     if path in environment.virtualenvs:
+        # `fills` lists the directories into which a package manager installs. In that list, this name stands for any
+        # virtualenv.
         name = package_managers.VIRTUALENV
     names = []
     for manager in package_managers.ALL:

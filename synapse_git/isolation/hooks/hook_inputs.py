@@ -87,8 +87,11 @@ class HookInputs:
         """Yield the untracked files that the commit lacks. Skip a file that is known to be only agents' work."""
         written_by_agents = set()
         for file in self._changed:
+            # An owner is somebody who changed the file. `agents` is empty for the user, and a doubtful owner may be the
+            # user.
             if all(owner.agents and not owner.is_doubtful for owner in file.owners):
                 written_by_agents.add(index.argument(file.path))
+        # `private` is a separate index that holds the content of the commit.
         listed = self._commit.private.git("ls-files", "-z", "--others", "--exclude-standard")
         for path in os.fsdecode(listed).split("\0")[:-1]:
             if path not in written_by_agents and path not in self._present:

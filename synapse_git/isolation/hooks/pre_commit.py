@@ -50,6 +50,7 @@ def run(
         except OSError as error:
             detail = f"the private copy for the pre-commit hook cannot be used: {error}"
             raise CheckoutError(f"{detail}. Nothing was committed. Try again") from error
+    # Tell the caller if a hook that Git still has to run in the checkout will stash unstaged changes.
     return result._replace(later_hooks_stash=any(project_hooks.always_stashes(here, name) for name in _LATER_HOOKS))
 
 
@@ -67,14 +68,15 @@ def _run_in(copy: HookCopy, commit: StagedCommit, say: Callable[[str], None], *,
     merged = write_back.apply(commit, fixes, staged)
     if status:
         written = [fix.path for fix in merged if fix.is_written]
-        fixed_parts = {part.file.path for part in commit.parts}.intersection(fix.path for fix in fixes)
-        if written or not fixed_parts or not may_repeat:
+        fixed_in_commit = {part.file.path for part in commit.parts}.intersection(fix.path for fix in fixes)
+        if written or not fixed_in_commit or not may_repeat:
             return HookResult(status, written, left_out=copy.left_out())
         # The hook has fixed files of this commit and failed, but none of the fixes could be written to the checkout. If
         # the user repeated the commit, it would fail in the same way. So stage the fixes in the copy and run the hook
         # again.
         say("the pre-commit hook runs again, with its fixes staged")
-        copy.stage(fixed_parts - copy.unstaged)
+        # `unstaged` has the files that differed from the commit before the hook ran, which the hook may not commit.
+        copy.stage(fixed_in_commit - copy.unstaged)
         return _run_in(copy, commit, say, may_repeat=False)
     _mention_omissions(merged, all_staged.keys() - staged.keys(), say)
     copy.stage_in_commit(staged)

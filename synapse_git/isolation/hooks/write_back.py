@@ -65,6 +65,7 @@ def apply(commit: StagedCommit, fixes: Sequence[Fix], staged: Mapping[str, TreeE
     tree = commit.work.tree
     writers = {part.file.path: _committed_writers(commit, [part]) for part in commit.parts}
     all_writers = _committed_writers(commit, commit.parts)
+    # Drop the announcements of the previous commit.
     hook_fixes.forget(tree.git_dir)
     merged = []
     with Replacer(tree.git_dir) as replacer:
@@ -101,6 +102,7 @@ def _apply_with_retries(replacer: Replacer, tree: WorkingTree, fix: Fix, credit:
 
 
 def _apply(replacer: Replacer, tree: WorkingTree, fix: Fix, credit: _Credit) -> MergedFix:
+    # A parent directory is now a symlink, so the path leads to another file.
     if tree.is_beyond_link(fix.path):
         return MergedFix(fix.path, is_written=False, is_complete=False)
     full = tree.full(fix.path)

@@ -55,7 +55,9 @@ def in_worktree(root: str, env: Mapping[str, str]) -> list[str]:
     for submodule in submodules.listed(root):
         if submodules.is_filled(original, submodule.path):
             needed.append(submodule.path)
+    # `included` has the files that `.worktreeinclude` lists.
     needed += environment.included
+    # A path is "free" if nothing is there, or only a directory with caches.
     lacking = [repo_paths.show(path) for path in dict.fromkeys(needed) if staging.is_free(root, path)]
     # Ignore an error about the project's setup step. `prepare` itself explains why it does not run the step.
     with suppress(CheckoutError):
