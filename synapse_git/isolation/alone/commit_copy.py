@@ -25,6 +25,7 @@ def temporary(root: str, commit: str, env: Mapping[str, str]) -> Iterator[Privat
     Raises: CheckoutError, OSError.
     """
     root = os.path.realpath(root)
+    # The commit id takes the place of the agents' names that normally identify a copy's folder.
     with places.reserved(env, checkout.shared(checkout.at(root)), root, [commit]) as folder:
         try:
             copy = PrivateCopy(folder, root, env, progress.silent)
@@ -32,6 +33,7 @@ def temporary(root: str, commit: str, env: Mapping[str, str]) -> Iterator[Privat
                 contents = [*_contents(root, "", commit, stack)]
                 listing = ignored_files.start_listing(root)
                 stack.callback(listing.cancel)
+                # The refresh completes when `stack` is closed.
                 stack.enter_context(copy.refreshing(contents, listing))
             yield copy
         finally:

@@ -128,6 +128,7 @@ class CopiedTree:
         is_scan_valid = not (obsolete or _has_ignore_file(rewritten)) and all(old_stamps[path] for path in rewritten)
         status = scan if is_scan_valid and scan else self._status()
         repaired = self._repair(status, changed, {*spared})
+        # A repaired .gitignore changes which files count as untracked, so scan again.
         if _has_ignore_file(repaired):
             self._repair(self._status(), changed, {*spared})
         own_repository.put_index(self.root, self._index_file)
@@ -230,6 +231,8 @@ class CopiedTree:
 
 
 def _parse_status(listed: bytes) -> FileStatus:
+    # Git runs with the original's HEAD, so only the second status letter, which compares a file with the copy's index,
+    # is of use.
     rows = [(row[1], row[3:].rstrip("/")) for row in os.fsdecode(listed).split("\0")[:-1]]
     changed = [path for letter, path in rows if letter not in " ?"]
     return FileStatus(changed, [path for letter, path in rows if letter == "?"])

@@ -40,6 +40,7 @@ def prepare(copy: PrivateCopy, words: Sequence[str], directory: str, env: Mappin
     """
     sources = copy.sources
     try:
+        # A "prefix" is the top directory of a virtualenv or of a Python installation.
         prefixes = editable_installs.prefixes_in_use(env, words)
         thin = _thin_virtualenvs(copy, prefixes, env)
         cwd = os.path.normpath(f"{copy.root}/{os.path.relpath(os.path.realpath(directory), copy.original)}")
@@ -54,6 +55,7 @@ def prepare(copy: PrivateCopy, words: Sequence[str], directory: str, env: Mappin
         programs = Relocation({f"{original}/bin": f"{path}/bin" for original, path in thin.items()})
         words = [*map(programs.text, words)]
     new_env = variables.relocated(env, relocation)
+    # If Cargo would build in a directory outside the copy, give it one of its own.
     for name in cargo.shared_directories(copy.root, cwd, new_env):
         new_env[name] = f"{copy.state_folder}/cargo"
     if any(not repo_paths.covers(copy.original, original) for original in copy.virtualenvs):

@@ -78,9 +78,12 @@ def is_intact(change: OwnChange, original: str, root: str) -> bool:
 def change_of(part: Part, chosen: Chosen) -> OwnChange:
     """Return the change for one file. If somebody other than ``chosen`` has renamed the file, use its old name."""
     file = part.file
+    # A part is `partial` if its version differs from the file in the worktree, as when others' changes are left out.
     path = index.argument(file.place_for(chosen).path if part.partial else file.path)
     if not part.blob.mode:
         return OwnChange(path, 0, b"")
+    # `file.state.copy` describes the file on disk, as the edit history has recorded it. `file.content` is None if the
+    # history has no copy of the content, as for a large file.
     mode = file.state.copy.mode
     on_disk = file.load(file.state.copy.blob) if file.content is not None else None
     if not part.partial:

@@ -119,12 +119,12 @@ def _key(*parts: str) -> str:
     return hashlib.sha256(os.fsencode("\0".join(parts))).hexdigest()[:10]
 
 
-def _copies_dir_in(place: str) -> str:
-    return f"{os.path.realpath(place)}/synapse-git-alone-{os.geteuid()}"
+def _copies_dir_in(temp_dir: str) -> str:
+    return f"{os.path.realpath(temp_dir)}/synapse-git-alone-{os.geteuid()}"
 
 
 def _temp_dirs(env: Mapping[str, str]) -> list[str]:
-    return [place for place in (env.get("TMPDIR", ""), *_SYSTEM_PLACES) if place.startswith("/")]
+    return [directory for directory in (env.get("TMPDIR", ""), *_SYSTEM_PLACES) if directory.startswith("/")]
 
 
 def _top(env: Mapping[str, str]) -> str:

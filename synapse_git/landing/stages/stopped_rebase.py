@@ -89,6 +89,7 @@ def own_start(invocation: LandContext, pull: Pull) -> str:
         return ""
     _check_not_cut_off(invocation, pull)
     base = git.commit_id(here.root, pull.ref)
+    # There is a record only if `land --rebase` began this rebase.
     if record := operations.stopped_land(here.git_dir):
         if _may_continue(invocation, record.agent):
             if record.ref != pull.ref and base != onto:
@@ -149,6 +150,7 @@ def check_resolved(invocation: LandContext, pull: Pull) -> None:
         stopped.fix += command(invocation, pull)
         raise stopped
     _check_no_side_taken(invocation, pull)
+    # The second status letter compares the file on disk with the index.
     unstaged = [path for path, state in changed_files(here).items() if state[1] != " "]
     conflicts = left_markers.conflicts(here.root)
     if others := [path for path in unstaged if path not in conflicts]:
@@ -174,6 +176,7 @@ def _check_no_side_taken(invocation: LandContext, pull: Pull) -> None:
     if caller.agent == agent_names.person(caller.hub) or caller.env.get(_OVERRIDE, "").strip():
         return
     taken = taken_sides.find(here)
+    # This also records the refusal, and is false if the same resolutions were refused before.
     if taken_sides.first_refusal(here, taken):
         next_step = f"After that, or if you do mean to drop those changes: {command(invocation, pull)}"
         fix = f"{taken_sides.way_back(here, taken)}\n  {next_step}"

@@ -36,6 +36,7 @@ def follow(here: Checkout, steps: Steps, root: str, earlier: str) -> list[str]:
     notes = []
     for path, old, new in _updates(root, earlier):
         submodule_root = f"{root}/{path}"
+        # A submodule that is not checked out counts as up to date.
         current = refs.head(checkout.at(submodule_root)) if os.path.lexists(f"{submodule_root}/.git") else new
         if current != new and not (current == old and _check_out(here, steps, submodule_root, path, new)):
             update = f"git -C {texts.shell(root)} submodule update -- {texts.shell(path)}"

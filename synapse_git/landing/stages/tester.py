@@ -113,6 +113,7 @@ class Tester:
         A submodule without its own test command uses the superproject's. If that command does not work in the
         submodule, the branch may land untested, and ``outcome.tested`` ends up false.
         """
+        # Refuse if the tests would load the main checkout's code instead of this worktree's.
         own_sources.check(self._invocation, branch.root)
         earlier_leftovers = self._state.leftovers.get(branch.root, {})
         result = self._run_in_worktree(branch, f"{branch.shown} with {main.shown}")
@@ -137,6 +138,7 @@ class Tester:
             command = combine.rebase_command(self._here, branch, main)
             fix = f"Fix the branch on top of {main.shown}, then land again: {command}"
             raise RedTests(Reason.TESTS, detail, fix, output=result.output)
+        # `outcome.root` is '' if the branch is in a temporary worktree, where nobody saves files.
         if outcome.root:
             self._check_uncommitted(branch, combined, earlier_leftovers)
 
@@ -308,6 +310,7 @@ def _wait(tests: subprocess.Popen[bytes], log: IO[bytes], watch: _Watch) -> bool
     """Wait for the tests to end, and report their progress. Return false if the timeout expires first."""
     began, printed_bytes = time.monotonic(), -1
     while not _ends_soon(tests):
+        # The log's modification time records when the tests were last watched, for `_note_leftovers`.
         os.utime(log.name)
         size = os.fstat(log.fileno()).st_size
         if size != printed_bytes:

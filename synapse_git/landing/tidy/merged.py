@@ -64,8 +64,8 @@ def by_base(known: Bases, candidates: Collection[Branch]) -> dict[Mainline, list
     groups: dict[Mainline, list[Branch]] = {}
     for branch in candidates:
         base = known.of(branch.ref, branch.commit)
-        for line in base.lines if base.why is not BaseReason.ITSELF else ():
-            groups.setdefault(line, []).append(branch)
+        for mainline in base.lines if base.why is not BaseReason.ITSELF else ():
+            groups.setdefault(mainline, []).append(branch)
     return groups
 
 
@@ -91,7 +91,7 @@ def partly_taken_back(common_dir: str, branch: Branch, main: str) -> MergedPart 
 
 
 def _as_merged(common_dir: str, branch: Branch, main: str) -> MergedPart | None:
-    """Return the `MergedPart` that shows that ``main`` has the whole branch, or None if it does not."""
+    """Return how ``main`` got the whole branch, or None if it did not. ``last`` is the last merged commit."""
     part = merged_branches.merged_part(common_dir, branch.commit, main)
     if part.last == branch.commit:
         return part

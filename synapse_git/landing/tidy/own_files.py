@@ -48,6 +48,7 @@ def find(root: str, main_root: str) -> OwnFiles:
 
     Raises: CheckoutError, OSError.
     """
+    # Every changed tracked file is work. `mode` is None for an untracked file.
     found = OwnFiles([change.path for change in worktree_changes.find(root) if change.mode is not None], [])
     tracked = []
     for entry in _git_entries(root, "ls-files", "-z", "-v", "--stage"):
@@ -93,6 +94,7 @@ def _add_ignored(root: str, main_root: str, ignored: list[str], found: OwnFiles)
             found.doubtful.extend(f"{path}/{name}" for name in names if name not in _OF_VIRTUALENV)
         elif not names or "CACHEDIR.TAG" in names or os.path.basename(path) in _INSTALLED or path.endswith(".egg-info"):
             continue
+        # `rebuildable` has the patterns for paths that a tool can fill again.
         elif looks_like_output or rules.rebuildable.match(path):
             found.doubtful.append(path)
         else:

@@ -55,8 +55,8 @@ def remote_bases(here: Checkout, *, with_branches: bool) -> dict[RemoteBranch, l
     groups = {long_lived.main: list[Branch]()} | merged.by_base(
         known, _candidates(known, branches.read(here), with_branches=with_branches)
     )
-    for line, members in groups.items():
-        if line.remote and (remote := long_lived.remote_branch(line.remote.name)):
+    for mainline, members in groups.items():
+        if mainline.remote and (remote := long_lived.remote_branch(mainline.remote.name)):
             to_fetch[remote] = members
     return to_fetch
 
@@ -68,24 +68,28 @@ def find(here: Checkout, *, with_branches: bool = False) -> Merged:
     ``with_branches`` is true. Raises: CheckoutError.
     """
     local, known = branches.read(here), bases.read(here.common_dir)
+    # Asking without a branch gives the main branch.
     main = known.of("", "").line
     removable, held_back = {}, {}
     merged_in = defaultdict[Branch, list[Mainline]](list)
-    for line, members in merged.by_base(known, _candidates(known, local, with_branches=with_branches)).items():
-        published = _merged_into(here, known, members, line.published.commit)
+    for mainline, members in merged.by_base(known, _candidates(known, local, with_branches=with_branches)).items():
+        # A base's `published` ref is its remote-tracking ref, or its local ref if it exists only locally.
+        published = _merged_into(here, known, members, mainline.published.commit)
         for branch in published:
-            merged_in[branch].append(line)
+            merged_in[branch].append(mainline)
         # A branch that only the local base has, and the remote base still lacks, is kept.
-        if line.local and line.local.commit != line.published.commit:
+        if mainline.local and mainline.local.commit != mainline.published.commit:
             rest = [branch for branch in members if branch not in published]
-            for branch in _merged_into(here, known, rest, line.local.commit):
-                held_back[branch] = _only_landed(branch, line, line.local.short)
-    for branch, lines in merged_in.items():
+            for branch in _merged_into(here, known, rest, mainline.local.commit):
+                held_back[branch] = _only_landed(branch, mainline, mainline.local.short)
+    for branch, merged_bases in merged_in.items():
         # If the branch's base is not clear, every possible base must have its changes.
-        if others := [line for line in known.of(branch.ref, branch.commit).lines if line not in lines]:
-            held_back[branch] = _in_doubt(branch, lines[0], others[0])
+        if others := [
+            mainline for mainline in known.of(branch.ref, branch.commit).lines if mainline not in merged_bases
+        ]:
+            held_back[branch] = _in_doubt(branch, merged_bases[0], others[0])
         elif why := why_it_stays(
-            here, known.mainlines, branch, [branches.of_ref(line.published, local) for line in lines]
+            here, known.mainlines, branch, [branches.of_ref(mainline.published, local) for mainline in merged_bases]
         ):
             held_back[branch] = TidyDecision(branch, why)
         else:
@@ -99,6 +103,7 @@ def why_it_stays(here: Checkout, lines: Mainlines, branch: Branch, merged_into: 
     """Return why a merged branch must be kept whatever its worktree contains, or ''. Raises: CheckoutError."""
     if mainlines.is_permanent(branch.name):
         return "a branch of that name is never tidied"
+    # This says why `land.bases` cannot be read from `.synapse.toml`, or is ''.
     if lines.unreadable_list:
         return f"it is not known which branches are long-lived. {lines.unreadable_list}"
     for base in merged_into:
