@@ -40,9 +40,9 @@ class Destinations(Protocol):
     def local_name(self) -> str:
         """The name that `main` has as a local branch. That local branch need not exist."""
 
+    # True if branches are pushed for pull requests, and false if they land on a local branch.
     @property
-    def by_pr(self) -> bool:
-        """True if branches are pushed for pull requests, and false if they land on a local branch."""
+    def by_pr(self) -> bool: ...
 
     def main(self) -> Branch:
         """Return the default branch to land on, as this repository has it now. A branch may have another base."""
