@@ -769,6 +769,14 @@ def test_committing_the_users_file_then_rebasing_is_allowed(box: Box, repo: Path
     assert "uncommitted edits in src/a.py" in agent.dry_run(line.replace("rebase", "switch")).reason
 
 
+def test_a_file_that_is_staged_after_the_commit_still_counts_as_uncommitted(box: Box, repo: Path) -> None:
+    box.write("src/a.py", cwd=repo)
+    agent = SimulatedAgent(box, repo)
+    assert agent.dry_run("git add src/a.py && git commit -m asked && git switch side").reason == FREE
+    staged_last = "git commit --allow-empty -m asked && git add src/a.py && git switch side"
+    assert "uncommitted edits in src/a.py" in agent.dry_run(staged_last).reason
+
+
 def test_a_command_may_take_over_an_ended_sessions_work(box: Box, repo: Path) -> None:
     """An edit tool may do the same."""
     gone, agent = SimulatedAgent(box, repo), SimulatedAgent(box, repo)
