@@ -109,12 +109,15 @@ class Actor(NamedTuple):
 
         A session without a known process counts as ended one day after its record was last stored.
         """
+        # A sandbox may hide a running process, so a missing process proves the end only outside a sandbox.
         if self.pid:
             return self.pid == OVER or not (self.running_processes() or _is_in_sandbox())
         return self.written < time.time() - _DAY_S
 
     def may_use(self, owner: str, process: str) -> bool:
         """Return true if the session may use the claim with this ``owner`` and ``process``, through one of its runs.
+
+        ``process`` identifies the run that holds the claim, as in `runs`. It is '' for a claim that no run holds.
 
         A name that a run has generated exists only for that run. So the session may also use any claim that the run's
         script has taken under that name.

@@ -14,6 +14,7 @@ TIMEOUT_S = 10
 # Things that users have in their JSON files, although strict JSON forbids them.
 BYTE_ORDER_MARK, COMMENTS, TRAILING_COMMAS = "the byte order mark", "comments", "trailing commas"
 
+# One item of the list that a hooks file has for an event. It names the command to run.
 Entry = dict[str, Any]
 
 
@@ -134,10 +135,11 @@ class AgentProgram(NamedTuple):
     settings: tuple[str, ...] = ()
     project_settings: tuple[str, ...] = ()
     managed_settings: tuple[str, ...] = ()
-    # `switches` maps each setting that can turn all hooks off to the value that does so. `off_variables` are the
-    # environment variables that turn all hooks off.
+    # Maps each setting that can turn all hooks off to the value that does so.
     switches: Mapping[str, bool] = {}
+    # True if the agent reads `switches` from the hooks file too, where they override its settings files.
     switches_in_hooks_file: bool = False
+    # The environment variables that turn all hooks off.
     off_variables: tuple[str, ...] = ()
     # Given the agent's settings and a hooks file, returns any other reason why the hooks do not run, or ''.
     why_off: Callable[[Settings, str], str] | None = None

@@ -116,6 +116,7 @@ def is_rebase_cut_off(git_dir: str) -> bool:
     if not os.path.isdir(f"{git_dir}/rebase-merge"):
         return False
     done = _rebase_steps(git_dir, "done")
+    # Git writes REBASE_HEAD when it stops on purpose at a commit, as for a conflict or an `edit`.
     return not done or (done[-1] not in _PAUSES and not refs.pseudo_ref(git_dir, "REBASE_HEAD"))
 
 

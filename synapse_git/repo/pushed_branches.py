@@ -23,6 +23,7 @@ def find(known: Bases, name: str) -> RemoteBranch | None:
     """
     mainlines = known.mainlines
     ref = mainlines.refs.get(LOCAL + name)
+    # A "mainline" is a long-lived branch, such as main or a release branch. It is no feature branch.
     if ref is None or mainlines.of_ref(ref.name):
         return None
     upstream = mainlines.remote_branch(ref.upstream)
@@ -51,7 +52,9 @@ def _is_built_on(known: Bases, name: str, upstream: RemoteBranch) -> bool:
     Such a base may be main, or the lower branch of a stack.
     """
     mainlines = known.mainlines
+    # The upstream is a base if it is long-lived, or if a local branch has its name.
     if mainlines.is_long_lived(upstream.name) or LOCAL + upstream.name in mainlines.refs:
         return True
+    # It is also a base if the branch was created from it, or if it is stored as the branch's base (`REMEMBERED_KEY`).
     start = reflogs.created_from(known.origins.log(LOCAL + name))
     return start.endswith(upstream.short) or mainlines.setting(name, REMEMBERED_KEY) == upstream.short

@@ -58,6 +58,7 @@ def tips(
         filters.append(f"--no-contains={lacking}")
     if at:
         filters.append(f"--points-at={at}")
+    # Git exits with 129 if it cannot find the commit of a filter.
     ok = (0, 129) if missing == "empty" else (0,)
     rows = _rows(repository, ("refname", "objectname"), filters, patterns, ok=ok)
     return {row[0]: row[1] for row in rows}

@@ -43,6 +43,7 @@ def are_about_to_stash(root: str) -> bool:
 
 
 def _is_check(process: psutil.Process) -> bool:
+    """Return true if the process is one of pre-commit's checks, which are started with the variable PRE_COMMIT."""
     return process.name() != "git" and "PRE_COMMIT" in processes.variable_names(process.pid)
 
 

@@ -138,6 +138,7 @@ def is_opted_out(root: str, env: Mapping[str, str], config: git_config.Config) -
 
 def _obstacle(root: str, git_dir: str, common_dir: str, env: Mapping[str, str], agent_began: float) -> LeftAlone | None:
     """Return a reason to leave the checkout alone that does not depend on its mark, or None."""
+    # This list omits checkouts that hold the user's own programs and settings, such as the home directory.
     enclosing = [*layout.projects_around(root)]
     if root not in enclosing:
         return LeftAlone.HOME

@@ -34,11 +34,13 @@ class Spelling:
     """
 
     def __init__(self, here: Checkout | None) -> None:
+        # Paths in claims are relative to the outermost superproject (`outer`). `_here` is None if no path is folded.
         self._here = here.outer if here and here.folds() else None
         self._root = self._here.root if self._here else ""
         self._hints: dict[str, str] = {}
         # Maps a directory to its modification time, and to its entries' real names by their folded names.
         self._listings: dict[str, tuple[int, dict[str, str]]] = {}
+        # Maps a directory to the real names of its entries in HEAD, by their folded names.
         self._committed: dict[str, dict[str, str]] = {}
 
     @property
@@ -59,10 +61,12 @@ class Spelling:
 
     def of(self, path: str) -> str:
         """Return the real spelling of ``path``, which is relative to the root. Unknown parts stay as they are."""
+        # A path that is not in folded form already has its real spelling.
         if self._here is None or not path or self._here.fold(path) != path:
             return path
         spelled = ""
         exists = True
+        # For `a/b/c`, visit `a`, `a/b` and `a/b/c`. The slice drops the root, which is ''.
         for folded in reversed([*repo_paths.upwards(path)][:-1]):
             name = os.path.basename(folded)
             real_name = (self._on_disk(spelled).get(name) or self._in_head(spelled).get(name)) if exists else None
@@ -79,6 +83,7 @@ class Spelling:
         conflicts = problem.get("conflicts") or ()
         if conflicts and self._here:
             spelled["conflicts"] = [
+                # Of each conflicting claim, "changed" lists the requested paths that the claim blocks.
                 conflict | {key: self.all(conflict[key]) for key in ("paths", "changed") if conflict.get(key)}
                 for conflict in conflicts
             ]

@@ -29,6 +29,7 @@ def is_at(root: str) -> bool:
 
 def remove_all(common_dir: str) -> None:
     """Remove all temporary worktrees, including those of a killed `land`. The caller must hold the landing lock."""
+    # The first git dir is the main checkout's.
     for git_dir in filter(is_marked, checkout.all_git_dirs(common_dir)[1:]):
         # Delete the files ourselves, because `git worktree remove` refuses a worktree whose creation was killed.
         with suppress(OSError):
@@ -38,8 +39,8 @@ def remove_all(common_dir: str) -> None:
             os.rmdir(os.path.dirname(git_dir))
 
 
-def _remove_files(root: str, git_dir: str) -> None:
-    if os.path.realpath(checkout.at(root)) == os.path.realpath(git_dir):
-        shutil.rmtree(root)
+def _remove_files(worktree_root: str, git_dir: str) -> None:
+    if os.path.realpath(checkout.at(worktree_root)) == os.path.realpath(git_dir):
+        shutil.rmtree(worktree_root)
     else:  # Git had not filled the folder yet, or the path now belongs to something else
-        os.rmdir(root)
+        os.rmdir(worktree_root)

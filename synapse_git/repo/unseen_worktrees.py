@@ -32,6 +32,7 @@ def of(common_dir: str) -> list[Unseen]:
     """List the unseen worktrees of the repository."""
     search_dirs = [os.path.dirname(common_dir)]
     missing = {}
+    # Skip the first git dir, which is the main checkout's.
     for git_dir in checkout.all_git_dirs(common_dir)[1:]:
         try:
             recorded = checkout.linked(git_dir)
@@ -55,6 +56,8 @@ def has_other_side(common_dir: str) -> bool:
     """
     if os.path.ismount(common_dir) or os.path.ismount(os.path.dirname(common_dir)):
         return True
+    # A "binding" names a hub (our background server) that guards this repository. It is "elsewhere" if that hub's state
+    # cannot be found here.
     return any(binding.is_elsewhere() for binding in checkout_ids.bindings(common_dir))
 
 
