@@ -57,6 +57,7 @@ def read(env: Mapping[str, str], actors: KnownActors | None = None) -> AgentStat
     """
     actors = actors or KnownActors(env)
     states = {}
+    # A record's `shown` is the current task, and its `task` is the start of the first prompt.
     for session in agent_names.sessions(env):
         record = agent_tasks.of(env, session.name)
         if session.is_over():
@@ -70,6 +71,7 @@ def read(env: Mapping[str, str], actors: KnownActors | None = None) -> AgentStat
                 "working" if actors.is_at_work(session.name) else "idle",
                 record.task,
                 record.question,
+                # `only_talked`: the agent has never called a tool. `failed`: an error has ended its last turn.
                 is_hidden=record.only_talked and activity is WorkState.IDLE and not record.failed,
                 activity=activity,
             )

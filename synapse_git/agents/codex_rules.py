@@ -27,6 +27,7 @@ def restrict(words: Sequence[str], root: str, env: Mapping[str, str]) -> bool:
         options = []
         for folder in ("/etc/codex", home, f"{root}/.codex"):
             for path in Path(folder).glob("rules/*.rules"):
+                # Starting Codex is needed only for rule files that mention the command's program.
                 if words[0].encode() in files.read(str(path.resolve()), _MAX_RULES_BYTES):
                     options.append(f"--rules={path}")
         if not options:

@@ -156,13 +156,15 @@ class KnownActors:
         Resuming does not count as beginning.
         """
         earlier = self.get(name)
+        # `beside` has the keys of the sessions that had begun before `earlier` ended.
         ran_beside = earlier is not None and later.key in earlier.beside
         return self.ended_before(name, later.began) and not ran_beside
 
     def running_pass_after(self, earlier: Actor) -> Actor | None:
         """Return the open session that is a later iteration of the same loop as the ended session ``earlier``.
 
-        See `Actor.has_loop_of`. Return None if there is no such session.
+        The iterations of a loop are unattended sessions with the same checkout and first prompt. Return None if there
+        is no such session.
         """
         for actor in list(self._records.values()):
             if actor.has_loop_of(earlier) and not actor.is_over() and self.has_preceded(earlier.name, actor):

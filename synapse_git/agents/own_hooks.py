@@ -28,6 +28,7 @@ def is_our_entry(entry: object, name: str) -> bool:
 def is_our_file(root: str, path: str) -> bool:
     """Return true if ``path`` is an agent's settings file with only our hooks, which `agents install` can recreate."""
     for program in PROGRAMS.values():
+        # These are the paths of the agent's hooks files in a project: the shared one, and the one for a single user.
         if path in (program.project, program.untracked):
             try:
                 return _has_only_ours(files.read(f"{root}/{path}", _MAX_FILE_BYTES).decode(), program)
@@ -38,8 +39,10 @@ def is_our_file(root: str, path: str) -> bool:
 
 
 def _has_only_ours(text: str, program: AgentProgram) -> bool:
+    # Such an agent gets a script from us instead of JSON entries.
     if program.script:
         return text.startswith(SCRIPT_START)
+    # Besides "hooks", allow the members that the file must have (`root`), and those that the agent adds (`stamps`).
     match json.loads(text):
         case {"hooks": dict(hooks), **others} if others.keys() <= {*program.root, *program.stamps}:
             return all(_are_ours(entries, program.name) for entries in hooks.values())

@@ -44,7 +44,7 @@ def find(env: Mapping[str, str], agent: str, pid: int) -> RunningCall | None:
         return None
     agent_pid = _program_above(calls, pid)
     calls = [call for call in calls if call.agent_pid == agent_pid]
-    pids, is_below = running_calls.ancestry(pid, agent_pid)
+    pids, is_below_agent = running_calls.ancestry(pid, agent_pid)
     lineage = _lineage(pids)
     agent_began = processes.started_at(agent_pid) if agent_pid else None
     if agent_began is None or not lineage:
@@ -53,12 +53,14 @@ def find(env: Mapping[str, str], agent: str, pid: int) -> RunningCall | None:
     # An orphaned process gets a new parent, such as the user's service manager. Ignore such ancestors, which are older
     # than the agent.
     lineage = [ancestor for ancestor in lineage if ancestor.began >= agent_began]
-    for start in _possible_starts(lineage, is_below=is_below):
+    for start in _possible_starts(lineage, is_below_agent=is_below_agent):
         candidates = [call for call in calls if call.may_have_started(lineage[start].began)]
         command_lines = [ancestor.command_line for ancestor in reversed(lineage[start:])]
         if call := running_calls.best_match(candidates, command_lines):
             return call
-        is_orphan = start == 0 and not is_below
+        # No command matches, so choose the newest call that fits in time. Do not guess so for the top process of an
+        # orphaned chain, which does not descend from the agent's program.
+        is_orphan = start == 0 and not is_below_agent
         if candidates and not is_orphan:
             return max(candidates, key=lambda call: call.began)
     return None
@@ -88,14 +90,14 @@ def _lineage(pids: Sequence[int]) -> list[_Ancestor]:
     return lineage
 
 
-def _possible_starts(lineage: Sequence[_Ancestor], *, is_below: bool) -> list[int]:
+def _possible_starts(lineage: Sequence[_Ancestor], *, is_below_agent: bool) -> list[int]:
     """Return the indexes in ``lineage`` at which a call's command may begin.
 
     That is at the top, or below a process that the agent keeps running between calls, such as an interactive shell.
-    ``is_below`` is true if the top process is a child of the agent's program.
+    ``is_below_agent`` is true if the top process is a child of the agent's program.
     """
     starts = [0]
-    if is_below:
+    if is_below_agent:
         starts.append(1)
     shells = [index for index, ancestor in enumerate(lineage) if _is_interactive_shell(ancestor.command_line)]
     if shells:

@@ -58,6 +58,7 @@ class StartPoint(NamedTuple):
             return False
         from synapse_git.repo import commit_lists  # `claim` starts sooner without it
 
+        # Look for commits that `tip` has and the branch now lacks.
         return not commit_lists.is_empty(self.common_dir, self.tip, f"^refs/heads/{self.branch}", missing="skip")
 
 
