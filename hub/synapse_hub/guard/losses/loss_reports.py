@@ -78,6 +78,7 @@ class LossReports:
         """
         store = history.store
         with self._lock:
+            # First sync the other worktrees. Lines that the user has only moved there are not lost.
             history.record_arrivals()
             stale_writes.find_ways_back(store)
             unreported = store.unreported_removals()
@@ -96,6 +97,8 @@ class LossReports:
         # Wait for the end of the tool call, so that one report covers everything that the call removed. The call may
         # also still put the changes back.
         open_calls = {call.id for call in history.calls.open(lambda call: call.agent in loss.writer.agents)}
+        # `writer.seen` is nonzero while the call is open and the recorded writer may still be corrected. That is waited
+        # for even with `at_once`.
         in_call = any(
             stored.entry.writer.seen or (not at_once and stored.entry.call in open_calls) for stored in loss.entries
         )
@@ -146,6 +149,7 @@ class LossReports:
             loss = _without(loss, approved)
             if not loss.entries:
                 return
+        # A "view" is the kind of notice to send. Here it says that the user has `rejected` or `corrected` the changes.
         for view, entries in rejections.intended_entries(history, self._sessions, loss, listeners).items():
             notices.post(loss._replace(entries=entries), view)
             _mark_deliberate(history, entries, view)
@@ -169,8 +173,11 @@ class LossReports:
         The two sides are the victims and the agent that caused the loss. ``has_listeners`` is true if a victim is still
         running.
         """
+        # The victims get the notice `taken`, and the agent that removed their changes gets `caused`.
         views: list[LossView] = ["taken"]
         had_approval = any(call.has_persons_yes for call in self._approved_calls(loss.writer.agents, loss.at))
+        # In a rewind, the agent's program has restored a checkpoint, so the agent is not blamed. Nor is it if the user
+        # had approved the call and no running agent has lost anything.
         if loss.reason != REWIND and (has_listeners or not had_approval):
             views.append("caused")
         for view in views:
@@ -185,18 +192,21 @@ class LossReports:
     def _edits_of_handed_work(self, loss: Loss) -> list[Stored]:
         """Return the entries in which an agent removed only lines that were entrusted to it.
 
-        That is the case if it has taken over the task of their writer, or was started by that writer.
+        Ana's lines are entrusted to Ben if he has taken over her task, or if she has started him.
         """
         if len(loss.writer.agents) != 1:
             return []
         [agent] = loss.writer.agents
-        view = self._sessions.viewpoint(agent)
+        viewpoint = self._sessions.viewpoint(agent)
         entries = []
         for stored in loss.entries:
             victims = stored.entry.victims
-            owners = view.writers_for_edit(victims)
+            # `writers_for_edit` puts the agent in place of each writer whose lines it has taken over or may edit.
+            owners = viewpoint.writers_for_edit(victims)
             was_handed = victims.isdisjoint(owners) and all(owner.may_be(agent) for owner in owners)
-            is_own_draft = all(view.relation(victim) is Relation.OWN for victim in victims)
+            is_own_draft = all(viewpoint.relation(victim) is Relation.OWN for victim in victims)
+            # `unnamed` means that a command reset or deleted the file without naming it. That is accepted only for the
+            # agent's own lines.
             if victims and was_handed and (is_own_draft or not stored.entry.unnamed):
                 entries.append(stored)
         return entries
@@ -237,14 +247,16 @@ class LossReports:
 
         Changes that do not belong to a running agent count as the user's.
         """
-        view = self._sessions.viewpoint()
+        viewpoint = self._sessions.viewpoint()
 
         def holder_of(writer: Writer) -> str:
-            others = set(view.writer(writer).agents).difference(loss.writer.agents)
+            others = set(viewpoint.writer(writer).agents).difference(loss.writer.agents)
             return session_of(next(filter(self._sessions.is_live, sorted(others)), PERSON))
 
         def belongs_to(holder: str, writer: Writer) -> bool:
+            # A "doubtful" change may be either the agent's or the user's.
             is_own = any(map(writer.may_be, loss.writer.agents)) and not writer.is_doubtful
+            # `how == "git"` marks the untouched result of a merge, cherry-pick or rebase, which is nobody's own work.
             return not is_own and writer.how != "git" and holder_of(writer) == holder
 
         items = []
@@ -271,10 +283,13 @@ class LossReports:
         files since.
         """
         entries = [stored.entry for stored in loss.entries]
+        # Restore nothing after an edit tool or a rewind, while the writer may still be corrected (`seen`), or if HEAD's
+        # version of the file has changed too (`rebased`).
         if not loss.writer.agents or any(
             entry.reason in (EDIT, REWIND) or entry.writer.seen or entry.rebased for entry in entries
         ):
             return False
+        # `removal` means that a whole file was deleted, reset or overwritten, and not just edited.
         if loss.may_be_a_save and not any(entry.removal for entry in entries):
             # The user may have corrected these lines in an editor, and a correction must not be undone.
             return False

@@ -58,7 +58,8 @@ class Publisher:
         self._loop = loop
         self._checkouts = checkouts
         self._reports = reports
-        self._counted: WeakKeyDictionary[WatchedCheckout, tuple[int, float]] = WeakKeyDictionary()
+        # For each checkout: the history's revision and the time interval in which its losses were last counted.
+        self._counted_at: WeakKeyDictionary[WatchedCheckout, tuple[int, float]] = WeakKeyDictionary()
 
     def publish(self, history: RepositoryHistory, one: WatchedCheckout) -> bool:
         """Process the new changes in the checkout ``one``. Return false if some must wait. Raises: SynapseError."""
@@ -72,13 +73,14 @@ class Publisher:
         Counting decodes a day's losses, so it is skipped while the history is unchanged.
         """
         stamp = history.store.revisions, time.monotonic() // _RECOUNT_LOSSES_S
-        if self._counted.get(watched) != stamp:
+        if self._counted_at.get(watched) != stamp:
             recent = losses.recent(history.store)
             watched.lost_files = sum(len(loss.paths) for loss in recent if loss.root == watched.root)
-            self._counted[watched] = stamp
+            self._counted_at[watched] = stamp
 
     def _judge_edits(self, watched: WatchedCheckout) -> bool:
         """Check the checkout's new edits against the claims. Return false if that must wait."""
+        # An entry `is_open` if its change removed something that may come back later.
         last_removal_at = max(
             (change.entry.at for change in [*watched.edits.values()] if change.entry.is_open), default=0.0
         )
@@ -93,19 +95,22 @@ class Publisher:
             here = self._checkouts.at(watched.root)
             if edits := [change for change in changes if _is_an_edit(change)]:
                 trespasses = (change for change in edits if not self._is_allowed(here, watched.recorder, change))
-                seen = [self._seen(here, change) for change in trespasses]
+                seen = [self._as_seen_change(here, change) for change in trespasses]
                 self._loop.wait(claimed_files.judge(self._services, here.namespace(), here.tree(), seen))
             self._on_changes(here, changes)
         return True
 
-    def _seen(self, here: Checkout, change: RecordedChange) -> SeenChange:
+    def _as_seen_change(self, here: Checkout, change: RecordedChange) -> SeenChange:
         """Convert a change to the form in which it is checked against the claims."""
         entry, path, persons = change.entry, here.spell(change.path), self._lines.persons
+        # A writer without agents is the user. Any agent that works in the checkout may then be the one that the user
+        # has admitted to the file.
         writers = entry.writer.agents
         agents = writers or self._lines.sessions.in_checkout(here.outer.root)
         # If the user has claimed the file and has let an agent work on it, the edits of both count as the user's.
         if any(persons.admits(agent, here, path) for agent in agents):
             writers = (persons.name,)
+        # `restored` means that the file exists (its mode is not 0), and matches HEAD again.
         return SeenChange(path, change.at, writers, restored=entry.clean and bool(entry.after.mode))
 
     def _is_allowed(self, here: Checkout, recorder: Recorder, change: RecordedChange) -> bool:
@@ -141,7 +146,7 @@ def _is_an_edit(change: RecordedChange) -> bool:
     """Return true if the change counts as somebody's edit.
 
     Changes that Git made do not count, such as a checkout in a submodule. Neither does the return of a file to content
-    that it had before.
+    that it had before (``change.known``).
     """
     entry = change.entry
     if entry.ignored or entry.writer.how == "git" or entry.after.mode == GITLINK:

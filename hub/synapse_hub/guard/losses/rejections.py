@@ -34,11 +34,13 @@ def intended_entries(
     Raises: CheckoutError.
     """
     intended = defaultdict[LossView, list[Stored]](list)
+    # A writer without agents is the user. Only what the user has done to the files can be a rejection or a correction.
     if loss.writer.agents or loss.reason == STASH_DROP:
         return intended
     reset_ids = {stored.id for stored in _resets_to_head_or_index(loss.root, loss.entries)}
     was_idle = _was_idle(history, sessions, loss, listeners)
     for stored in loss.entries:
+        # The file was reset, emptied or deleted.
         if stored.id in reset_ids or not stored.entry.after.size:
             if was_idle:
                 intended["rejected"].append(stored)
@@ -54,6 +56,7 @@ def _was_idle(history: RepositoryHistory, sessions: Sessions, loss: Loss, listen
         task = agent_tasks.of(sessions.env, name)
         if task is None or task.working or task.since > began:
             return False
+    # A `follow_up` is not a tool call, but the time after one in which the user's hooks may format its files.
     return not history.calls.open(lambda call: call.began <= began and not call.follow_up)
 
 
@@ -70,6 +73,7 @@ def rewound(root: str, agent: str, entries: Sequence[Stored]) -> list[str]:
 
 def _resets_to_head_or_index(root: str, entries: Sequence[Stored]) -> list[Stored]:
     """Return the entries that left their file equal to its version in HEAD or in the index."""
+    # A `clean` entry has left its file equal to HEAD, so the index need not be read for it.
     staged = _staged_blobs(root, [stored.path for stored in entries if not stored.entry.clean])
     return [stored for stored in entries if stored.entry.clean or (stored.path, stored.entry.after.blob) in staged]
 

@@ -31,7 +31,8 @@ def ids_for(history: RepositoryHistory, calls: Sequence[RunningCall], lost: Stor
     """
     if lost.entry.reason != STASH_DROP:
         return []
-    # The edit history saw the file go into the stash, so a request lists the file by its name.
+    # Unless the entry is `late`, the edit history saw the file go into the stash. A request then lists the file by its
+    # name.
     if not lost.entry.late:
         return [lost.path]
     # Otherwise the request could list only the stash entry. That entry must contain exactly this version of the file.
@@ -46,6 +47,7 @@ def _shown_entries(calls: Sequence[RunningCall]) -> set[str]:
     """Return the object ids that the user was shown when approving ``calls``."""
     entries: set[str] = set()
     for call in calls:
+        # `stakes` are the things that the user has approved. Stash entries are filed under `Topic.OTHER`.
         for item in call.stakes:
             if item.topic is Topic.OTHER:
                 entries.update(filter(_OBJECT_ID.fullmatch, item.ids))

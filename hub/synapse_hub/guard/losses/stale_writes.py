@@ -41,6 +41,7 @@ def notify(store: Store, notices: Notices, agent: str, home: str) -> None:
             continue
         happened = f"took out {revert.what}. It probably came from an older copy of the file."
         way_back = revert.way_back(root)
+        # The writer is the user if it has no agents, and may be the user if it is doubtful.
         may_be_persons = revert.writer.is_doubtful or not revert.writer.agents
         if may_be_persons and root == os.path.realpath(home):
             notices.say(agent, f"synapse-git: A save {happened} Tell the user. {way_back}", [key])

@@ -29,8 +29,10 @@ class AffectedHolders:
     def __init__(self, checkouts: Checkouts, sessions: Sessions) -> None:
         self._checkouts = checkouts
         self._sessions = sessions
-        # Each notice, with the result of `_evidence` from before the call.
+        # Notices about work that the call only moves, which needs no approval. Each has the result of `_evidence` from
+        # before the call.
         self._carried: dict[CarriedNotice, object] = {}
+        # Notices about harm that the user has approved. Each has a function that finds what is gone after the call.
         self._approved: list[tuple[ApprovedNotice, taken_work.FindTaken]] = []
 
     def expect(self, expected: Sequence[HolderNotice]) -> None:

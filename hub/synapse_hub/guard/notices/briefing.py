@@ -54,6 +54,7 @@ class Briefing:
             named: the absolute paths that the call named.
         """
         for here, _ in run.checkouts.locate(edits):
+            # `run.home` is the checkout of the agent's own directory. The agent is briefed on that one elsewhere.
             if here is not run.home:
                 introduction.add_to_answer(self._sessions, self._work, self._claims, run, here)
                 self.worktrees(run, here)
@@ -127,6 +128,7 @@ class Briefing:
         lines = [f"  {_describe_claims(claims, now, spelling)}" for claims in list(by_holder.values())[:_MOST_OTHERS]]
         if len(by_holder) > _MOST_OTHERS:
             lines.append(f"  and {len(by_holder) - _MOST_OTHERS} more: synapse-git status")
+        # An agent that is woken when a background command ends can wait for a claimed file, so tell it how.
         if self._sessions.is_woken(agent):
             lines.append(background_waits.TRY_IT)
         return lines
@@ -168,6 +170,7 @@ def _key(claim: Claim) -> str:
 
 def _describe_claims(claims: Sequence[Claim], now: float, spelling: Spelling) -> str:
     """Describe one agent's claims: its name, the files, and how long it may hold them."""
+    # A claim without paths covers the whole tree, whose path is "".
     paths = [repo_paths.show(path) for claim in claims for path in spelling.all(claim.paths or ("",))]
     held = f"{texts.safe(claims[0].owner)}: {texts.few(paths, _MOST_PATHS)}"
     if any(claim.process for claim in claims):

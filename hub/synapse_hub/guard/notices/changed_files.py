@@ -113,8 +113,8 @@ class ChangedFiles:
         for line in recorder.owned(state).lines or ():
             writers = line.added_by | line.removed_by
             if writers and self._includes_agent(writers):
-                # The range is one line shorter on each side, because a block already includes one line of context.
                 near.update(range(index - _NEAR_LINES + 1, index + _NEAR_LINES))
+            # `index` is the position in the current file, so removed lines do not advance it.
             index += not line.removed_by
         return any(not near.isdisjoint(block.now) for block in file.blocks())
 
@@ -128,6 +128,7 @@ class ChangedFiles:
         # change is not reported until that call has ended.
         if writer.seen or writer.how == "git" or writer.may_be(self._agent) or entry.ignored or entry.undone:
             return False
+        # `victims` have lost lines through this change, and the lines of `displaced` agents went into the stash.
         return self._includes_agent(entry.owners) and not self._includes_agent(entry.victims | entry.displaced)
 
     def _includes_agent(self, writers: Writers) -> bool:
@@ -156,7 +157,9 @@ def _describe(recorder: Recorder, file: OthersEdits) -> str:
     writers, owned, before = {change.writer for change in changes}, recorder.owned(state), changes[0].before
     earlier = recorder.store.blobs.get(before.blob) if before and before.blob else None
     ranges = list(_ranges(owned.lines or (), writers, earlier or b""))
+    # HEAD's version of the file is no longer the one from the time of the first change.
     is_committed = state.base != changes[0].at_head
+    # `owned.whole` has the writers of changes that are not recorded line by line, as in a binary file.
     if not ranges and owned.whole.isdisjoint(writers):
         return f"{file.who} changed {repo_paths.show(path)} (committed by now)" if is_committed else ""
     spans = [f"{first}-{last}" if last > first else str(first) for first, last in ranges]

@@ -38,6 +38,7 @@ class ClaimNotices:
         Raises: CheckoutError.
         """
         hub, sent = self._services.hub, message.sent
+        # Keep messages from agents, messages that another hub has relayed (`origin`), and broadcasts.
         if not message.notice or sent.origin or not sent.to:
             return False
         if edit := notices.foreign_edit_of(hub.state, sent):
@@ -53,6 +54,8 @@ class ClaimNotices:
         """Return true if somebody's edit of the recipient's files has been undone, or was already reported."""
         paths = list(map(from_wire, edit.paths))
         tasks = [holder.task_id for holder in edit.holders if holder.owner == recipient]
+        # `paths` may be only the first few of `paths_total` files. The edit counts as undone only if all can be
+        # checked.
         if tasks and len(paths) == edit.paths_total and all(self._is_as_left(edit.worktree, path) for path in paths):
             return True
         recorder = self._recorder(edit.worktree)
@@ -101,6 +104,8 @@ def _has_edited(recorder: Recorder, path: str, agent: str, *, after: int) -> boo
         entry, writer = stored.entry, stored.entry.writer
         if stored.id <= after:
             break
+        # Recoveries, undos and Git's own changes are not edits. Also skip a change whose writer may still be corrected
+        # (`seen`).
         if entry.restored or entry.undone or entry.was_by_git or writer.seen or writer.how == "git":
             continue
         if writer.agents == (agent,) or (not agent and len(writer.agents) != 1):

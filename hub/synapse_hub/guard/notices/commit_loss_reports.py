@@ -66,10 +66,12 @@ def render(notice: CommitsDropped) -> str:
     if not os.path.isdir(loss.raw_repository) or not loss.is_open():
         return ""
     kind = "tag" if loss.is_tag else "branch"
+    # `target` is the commit to which the ref was moved, or '' if it was deleted.
     if loss.target:
         what = f"The {kind} {texts.safe(loss.branch)} was moved"
     else:
         what = f"The {kind} {texts.safe(loss.branch)} was deleted"
+    # `by_reader` is true for the agent whose call dropped the commits, and false for those who made them.
     if not notice.by_reader:
         return f"synapse-git: {what} during a call of {loss.agent}, which dropped commits of yours. {loss.way_back()}"
     names = {"": "the user", loss.agent: "yours"}

@@ -27,6 +27,7 @@ def add_notices(services: Services, sessions: Sessions, work_owners: WorkOwners,
     work = Work.of(work_owners.checkout(here).recorder)
     work.set_viewpoint(sessions.viewpoint(agent))
     own_request = requests.pop(agent, None)
+    # `process` is the command that waits for the commit, or '' if none does.
     if own_request and not own_request.process:
         _report_own_request(services, sessions.notices, work_owners, work, own_request, here)
     for request in requests.values():
@@ -53,6 +54,7 @@ def _report_own_request(
 
     No command is waiting for this request any more, so the agent would not learn the outcome otherwise.
     """
+    # There is a result if another agent has included this agent's changes in a joint commit.
     if request.result:
         notices.add(request.agent, f"synapse-git: {request.result.report}")
     elif request.head == refs.head(here.git_dir):
@@ -60,6 +62,7 @@ def _report_own_request(
     else:
         work_owners.checkout(here).sync()
         file = work.file(repo_paths.from_wire(request.path))
+        # HEAD has moved, but the awaited agents still have uncommitted changes in the file.
         if file and any(map(written_by(*request.waits_for), file.owners)):
             return
         if any(any(map(written_by(request.agent), changed.owners)) for changed in work.files()):
@@ -76,6 +79,7 @@ def _about_uncertain_lines(work: Work, agent: str, request: CommitRequest) -> st
     The agent's commit would leave such lines out, and so would not end the wait.
     """
     path = repo_paths.from_wire(request.path)
+    # Here `writer` is a combined name, such as `ana or ben`. In `ana or you`, "you" is the user.
     for writer, paths in work.uncertain([agent]).items():
         if path in paths and not writer.endswith(" or you"):
             adopt = f"synapse-git adopt {texts.shell(writer)} -- {texts.shell_path(work.tree.full(path))}"

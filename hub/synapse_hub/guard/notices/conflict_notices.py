@@ -42,7 +42,7 @@ _MAX_BREAKS = 10
 # conflicts reported again after every tool call.
 _MAX_KEYS = 2000
 _MAX_AGENTS = 1000
-_MAX_PLACES = 3
+_MAX_WORKTREES = 3
 _MAX_ENTRIES = 50
 _GO_ON = "Go on with your task, and resolve this when you update your branch."
 _NOT_COMMITTED = "An update brings those edits only after they are committed."
@@ -72,7 +72,7 @@ class ConflictNotices:
         for here in checkouts:
             places = self._places.setdefault(agent, {})
             places[here.outer.root] = None
-            trim(places, _MAX_PLACES)
+            trim(places, _MAX_WORKTREES)
         trim(self._places, _MAX_AGENTS)
 
     def tell_again(self, agent: str) -> None:
@@ -85,6 +85,7 @@ class ConflictNotices:
         # A new session may reuse the name of an earlier one, so forget that session's worktrees.
         if run.event.moment is Moment.START:
             self._places.pop(run.agent, None)
+        # For a submodule, `outer` is the outermost superproject. Otherwise it is the checkout itself.
         home = run.home.outer if run.home else None
         if home and not self._tell_of(run.agent, home, ""):
             return
@@ -168,6 +169,7 @@ class ConflictNotices:
             if entry.undone and works_there and any(owner.may_be(agent) for owner in entry.owners):
                 # The split has taken the agent's lines out of this file.
                 return False
+            # `moved` means that Git only moved lines, as for a stash.
             if entry.writer.may_be(agent) and not entry.moved:
                 return True
         return False
@@ -199,7 +201,8 @@ class ConflictNotices:
         lines += dict.fromkeys(advice)
         if reminders:
             sides = [
-                f"with {self._other_side(agent, here, conflict)} in {_places(conflict.files)}" for conflict in reminders
+                f"with {self._other_side(agent, here, conflict)} in {_locations(conflict.files)}"
+                for conflict in reminders
             ]
             verb = "will" if all(conflict.certain for conflict in reminders) else "may"
             lines.append(f"synapse-git: A reminder: {subject} {verb} conflict {texts.few(sides, _MAX_SIDES)}. Go on.")
@@ -212,7 +215,7 @@ class ConflictNotices:
             what = texts.few([first], 1, len(conflict.breaks))
             fact = f"{subject} will break when it is merged with {other}: {what}."
         elif conflict.certain:
-            fact = f"{subject} will conflict with {other} in {_places(conflict.certain)}. Yours came first."
+            fact = f"{subject} will conflict with {other} in {_locations(conflict.certain)}. Yours came first."
             return f"synapse-git: {fact} Go on: whoever merges second resolves it."
         else:
             fact = _also_changes(other, conflict)
@@ -249,6 +252,7 @@ class ConflictNotices:
     def _describe(self, subject: str, other: str, conflict: Conflict, quotes: ConflictQuotes) -> list[str]:
         if conflict.breaks:
             return _describe_breaks(subject, other, conflict)
+        # No file is known to conflict, and none depends on a merge driver. So the lines could not be compared.
         if not conflict.certain and not conflict.with_driver:
             return [f"synapse-git: {_also_changes(other, conflict)}"]
         verb = "will" if conflict.certain else "may"
@@ -273,7 +277,7 @@ def _is_uncommitted_on_base(here: Checkout, conflict: Conflict) -> bool:
     return mainlines.read(here.common_dir).is_long_lived(conflict.theirs.branch)
 
 
-def _places(clashes: Sequence[Clash]) -> str:
+def _locations(clashes: Sequence[Clash]) -> str:
     return texts.few([*map(wording.place, clashes)], _MAX_FILES)
 
 
@@ -327,6 +331,7 @@ def _key(conflict: Conflict, item: Clash | Break) -> str:
 
 
 def _file_key(clash: Clash) -> str:
+    # An `inserted` clash is a `changed` one in which our side only adds lines, so the two share a key.
     kind = "changed" if clash.kind == "inserted" else clash.kind
     return f"{kind} {wording.path_of(clash)}"
 
@@ -358,8 +363,10 @@ def _leaves_it_to_them(conflict: Conflict, item: Clash | Break) -> bool:
     If the agents on both sides are warned, only the later writer should act. If both renumbered their files, for
     example, they might pick the same number again.
     """
+    # Our side has removed or changed something that their code uses. They have to adapt, unless they are a base branch.
     if isinstance(item, Break) and item.is_ours:
         return not conflict.theirs.is_base
+    # An `outline` is a side on another machine. `ours_first` means that our lines were written before theirs.
     return conflict.theirs.kind in ("worktree", "outline") and item.ours_first
 
 
@@ -381,6 +388,8 @@ def _advice(here: Checkout, conflict: Conflict, directory: str, *, landing_faile
     if conflict.with_driver and not conflict.certain:
         sentences.append(go_on)
     for clash in _to_act_on(conflict):
+        # `unfetched`: our changes are pushed, and the other side's newer base may already contain them. `unclear_base`:
+        # a side's base could be any of several branches.
         if conflict.caveat == "unfetched":
             sentences.append(wording.MAY_BE_MERGED)
         elif clash.kind == "numbered":
@@ -395,6 +404,8 @@ def _advice(here: Checkout, conflict: Conflict, directory: str, *, landing_faile
 def _advice_for_break(conflict: Conflict, item: Break, directory: str) -> str:
     if conflict.caveat == "unfetched":
         return f"Tell the user. {wording.MAY_BE_MERGED}"
+    # `number` and `twice` mean that both sides add the same number or the same name. In all other kinds, one side uses
+    # what the other has changed, and `is_ours` is true if our side made that change.
     if item.kind == "number":
         return wording.RENUMBER
     if conflict.theirs.is_base:

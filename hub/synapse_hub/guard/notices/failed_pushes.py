@@ -29,6 +29,7 @@ def explain(sessions: Sessions, new_context: NewContext, run: HookRun, intent: I
     """Queue a notice if the tool call tried to push and HEAD is still unpushed. Each commit gets at most one notice."""
     directories = {step.directory for step in intent.steps if step.name == "git push" and step.directory}
     has_landed = any(step.name == "synapse-git land" for step in intent.steps)
+    # Our pre-push hook stores this key for the agent when it runs.
     push_has_run = sessions.notices.has_told(run.agent, PUSH_HAS_RUN)
     sessions.notices.forget_key(run.agent, PUSH_HAS_RUN)
     for directory in () if intent.background else directories:
@@ -63,7 +64,7 @@ def _is_unpushed(here: Checkout) -> bool:
 
 
 def _describe_drafts(ctx: CheckContext, here: Checkout) -> str:
-    """Return a notice that lists others' uncommitted changes in ``here``, or '' if there are none."""
+    """Return a notice that lists the uncommitted changes of the user and of other running agents in ``here``, or ''."""
     paths_by_writer: dict[str, list[str]] = {}
     for path in sorted(ctx.files_of(here, Relation.PERSONS, *rights.LIVE)):
         owners = ctx.unfinished(here)[path].ownership.owners

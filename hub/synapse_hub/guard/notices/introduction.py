@@ -108,6 +108,7 @@ def _pending_introduction(
     lines = [_COMMANDS.format(agent=texts.safe(agent)), *_left_overs(sessions, work, agent, here)]
     lines += _stopped_by_error(sessions, agent, here)
     lines += _own_tasks(sessions, claims, agent)
+    # If another agent has started this one and waits for it, say what it may do with that agent's lines.
     lines += delegates.rights(sessions, agent)
     return lines
 
@@ -118,6 +119,8 @@ def _own_tasks(sessions: Sessions, claims: ClaimChecks, agent: str) -> list[str]
     After ``/clear`` or compaction the agent has forgotten them, but they still keep other agents out.
     """
     held = list(claims.machine.owned(agent))
+    # If the session runs inside a `synapse-git run`, `holder` is the holder of that run's claim, which the session may
+    # use.
     if (session := sessions.get(agent)) and session.holder:
         holder = sessions.actors.name_of(session.holder) or session.holder
         held += [claim for claim in claims.machine.owned(holder) if sessions.is_lent(agent, claim)]
@@ -142,6 +145,7 @@ def _stopped_by_error(sessions: Sessions, agent: str, here: Checkout) -> list[st
 
     That session may have left no changed files, so `_left_overs` might not mention it.
     """
+    # `places` are the checkouts in which a session was started, and `written` is when its record was last stored.
     seen_here = [session for session in sessions.known() if here.outer.root in session.places]
     for session in sorted(seen_here, key=lambda session: session.written, reverse=True)[:_MAX_SESSIONS]:
         task = agent_tasks.of(sessions.env, session.name)

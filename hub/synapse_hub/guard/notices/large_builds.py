@@ -33,6 +33,7 @@ def advise(notices: Notices, work: WorkOwners, run: HookRun) -> None:
     # If the history is broken, the next tool call reports that.
     with suppress(CheckoutError):
         watched = work.checkout(run.home)
+        # `built` collects the ignored files that agents have written.
         if len(watched.built) < LARGE_BUILD_FILES:
             return
         pattern = _output_pattern(watched.recorder.tree, watched.built.copy())

@@ -81,7 +81,9 @@ class LineNotices:
                 rewritten = []
             # If the file is not shared between agents, the edit is already reported as a violation of the claim on it.
             if rewritten and sharing.read(here).of(here, path) is not Shared.NOTHING:
+                # "Joined" changes of two agents can only be committed together.
                 is_joined = bool(moves.joined_files({path: lines}, written_by(agent)))
+                # The owner is left empty here. `_tell_rewritten` fills it in for each recipient.
                 self._tell_rewritten(Rewritten(here.root, "", path, agent, is_joined), here, rewritten, entries, agreed)
         for owner, by_path in touched_up.items():
             self._tell_touched_up(here, agent, owner, by_path)
@@ -124,6 +126,7 @@ class LineNotices:
         shown = repo_paths.show(path)
         by_edit = entries[0].reason == EDIT
         writers = frozenset(writer for line in lines for writer in line.added_by)
+        # Lines that the agent has taken over, or may edit anyway, count as its own. Their writers get no notice.
         writers = self._sessions.viewpoint(agent).writers_for_edit(writers)
         viewpoint = self._sessions.viewpoint(agent)
         recorder = self._work.checkout(here).recorder
@@ -150,6 +153,7 @@ class LineNotices:
                 self._notices.post(listener, replace(notice, owner=owner, is_agreed=True))
                 continue
             self._log(agent, owner, here, path)
+            # Of rewrites with an edit tool, only the first in each file is reported to the agents.
             if by_edit and not self._notices.remember_if_new(owner, built_on_key):
                 continue
             self._notices.post(listener, replace(notice, owner=owner))

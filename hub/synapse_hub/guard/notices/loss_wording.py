@@ -105,6 +105,7 @@ def _text(store: Store, notice: LinesLost, loss: Loss) -> str:
                 "That may be an accident, so ask the user before you redo it. If they want it back, they find the "
                 "command in `synapse-git status`."
             )
+        # `may_be_a_save`: the user may have removed the lines by saving in an editor while the agent's command ran.
         case "taken" if loss.may_be_a_save and not notice.restored:
             return (
                 f"Your uncommitted work in {loss.files()} went during a call of {who} ({loss.reason}). "
@@ -120,11 +121,13 @@ def _text(store: Store, notice: LinesLost, loss: Loss) -> str:
             what = f"{actor} took away uncommitted work of {whose}: {loss.files()}."
             if notice.restored:
                 return f"{what} {_PUT_BACK}"
+            # A "doubtful" writer may be the agent or the user. In `owners`, '' stands for the user.
             if loss.may_be_a_save or (loss.writer.is_doubtful and not any(notice.owners)):
                 return (
                     f"Uncommitted work of {whose} went from {loss.files()} during this call. The user may have "
                     f"removed it, so ask first, unless the call did. {_way_back(store, notice.common_dir, loss)}"
                 )
+            # `kept` has the saved copies from which files can be restored.
             remedy = "recover it" if loss.kept else "tell the user"
             return f"{what} Unless you were asked to discard it, {remedy}. {_way_back(store, notice.common_dir, loss)}"
         case _:
