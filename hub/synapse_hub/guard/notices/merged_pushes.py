@@ -80,14 +80,18 @@ def _is_merged(repo_bases: Bases, name: str, tip: str) -> bool:
     common_dir = repo_bases.mainlines.common_dir
     if not git.commit_id(common_dir, tip):
         return False
+    # `lines` are the long-lived branches that may be this branch's base.
     for mainline in repo_bases.of(LOCAL + name, tip).lines:
         base = mainline.published.commit
         part = merged_branches.merged_part(common_dir, tip, base)
+        # `last` is the newest commit of the branch that the base has merged.
         if part.last != tip:
             continue
         # A branch that was pushed before its first commit is at one of the base's own commits. Nothing was merged.
         later_parents = commit_lists.parents(common_dir, f"{tip}..{base}", first_parent=True).values()
         is_commit_of_base = tip == base or any(parents[:1] == [tip] for parents in later_parents)
+        # The exception is a commit that was made here on this very branch, and that the base has since fast-forwarded
+        # to.
         if not is_commit_of_base or repo_bases.origins.was_made_as_tip(LOCAL + name, "", tip):
             return True
     return False

@@ -150,6 +150,7 @@ class MovedBranches:
         tags_by_old_tip = {tip: tag for tag, tip in before.tags.items() if tags.get(tag) != tip}
         if not tags_by_old_tip:
             return
+        # `Remains` says where the content of dropped commits may have survived: here, in the branches' new tips.
         remains = Remains(list(set(tips.values()) - set(before.tips.values())))
         for unreachable in dropped_commits.listed(home.root, *tags_by_old_tip, "--not", *dropped_commits.ALL_REFS):
             if tag := tags_by_old_tip.get(unreachable.id):
@@ -158,6 +159,7 @@ class MovedBranches:
     def _check_tag(self, ctx: CheckContext, before: BranchTips, move: _Move, remains: Remains) -> None:
         home = before.home
         commits = dropped_commits.listed(home.root, move.tip, "--not", *dropped_commits.ALL_REFS)
+        # The empty branch name means that there is no reflog to search for copied commits.
         owners = commit_owners.of_dropped(ctx, home, "", commits, dropped_commits.ALL_REFS)
         lost = {}
         for commit in dropped_commits.with_lost_content(home.root, commits, move.target, remains):
@@ -200,6 +202,8 @@ class MovedBranches:
         worktree = _worktree_of(ctx, home, branch)
         here = worktree or home
         reflog = branch_logs.reflog(here.root, branch)
+        # For each commit, find the commits in which its changes were first made. After a rebase, for example, those
+        # differ.
         originals = commit_owners.originals(ctx, here, branch, unreachable)
         existed_before = set(originals).union(*originals.values())
         new_tips = list(set(tips.values()) - set(before.tips.values()))
@@ -208,12 +212,12 @@ class MovedBranches:
             evidence = self._evidence(before, move, worktree.root if worktree else "")
             if evidence is MoveEvidence.NONE:
                 continue
-            # The call counts as deliberate if its own Git commands made the move, and not a script or another program.
             is_deliberate = evidence in (MoveEvidence.TYPED, MoveEvidence.UNFORESEEN)
             commits = dropped_commits.unpushed(here.root, branch, move.tip)
             victims = _victims(ctx, here, branch, commits, existed_before, is_deliberate=is_deliberate)
             if not victims:
                 continue
+            # Search the checkout's files for the content too, unless the branch was deleted.
             remains = Remains(new_tips, new_stashes, in_files=bool(move.target), by_rebase=move.by_rebase)
             gone = dropped_commits.with_lost_content(here.root, commits, move.target, remains)
             lost = {commit: victims[commit.id] for commit in gone if commit.id in victims}
@@ -241,6 +245,7 @@ class MovedBranches:
         Weak evidence counts as none if a call that ran at the same time explains the move better.
         """
         evidence = branch_movers.evidence(before.movers, move.branch, root, by_rebase=move.by_rebase)
+        # The evidence is strong if a command of the call, or of its shell script, was predicted to move the branch.
         if evidence >= MoveEvidence.TYPED:
             return evidence
         for other in self._calls.copy():

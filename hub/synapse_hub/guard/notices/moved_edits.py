@@ -64,6 +64,8 @@ def _left_by_call(sessions: Sessions, history: RepositoryHistory, agent: str, be
     left_by_call = []
     current_autostashes = set()
     for left in stashed_work.find(history.store, sessions.actors, history.common_dir):
+        # A `LeftWork` is others' work in one stash entry, or in one worktree's conflicts. Keep those that this agent
+        # has put there.
         if not left.last.writer.may_be(agent):
             continue
         key = prefix + left.last.stash
@@ -100,6 +102,7 @@ def _only_puts_aside(intent: Intent) -> bool:
 
 def _tell_holders(sessions: Sessions, history: RepositoryHistory, left: LeftWork) -> None:
     """Queue a notice for each live agent that has edits in ``left``. `stash_wording` later filters out repeats."""
+    # The holder '' is the user.
     for holder in filter(None, left.holders):
         if not sessions.is_live_since(holder, left.last.at):
             continue
@@ -153,6 +156,7 @@ def other_branch(notices: Notices, work: WorkOwners, run: HookRun) -> str:
         return ""
     edited = []
     for path, state in recorder.store.files(recorder.id, FileSet.NOT_IGNORED).items():
+        # Count only files that exist in HEAD (`base`), and in which the user may have written.
         if state.base and any(YOU in owner.candidates for owner in state.ownership.owners):
             edited.append(path)
     if not edited:

@@ -42,6 +42,7 @@ def quote(sessions: Sessions, authorship: Authorship, agent: str, other: str, he
     may_commit = task.working and sessions.is_live(session_of(other))
     if not may_commit and not (upstream(here) and _has_unpushed_commit(authorship, other, here)):
         return task.shown
+    # An empty text only stores the key, which marks the request as shown.
     sessions.notices.say(agent, "", [_key(session_of(other), task.request)])
     return task.request
 
@@ -73,6 +74,7 @@ def forget(notices: Notices, agent: str) -> None:
 
 def _unreported_tasks(sessions: Sessions, agent: str, here: Checkout) -> Iterator[tuple[str, agent_tasks.AgentTask]]:
     """Yield each other session in ``here``, with its task, if ``agent`` has not been shown its request yet."""
+    # A name that differs from its session's name is a subagent's, and is skipped.
     others = [name for name in sessions.present_in(here.root) if name == session_of(name) and name != session_of(agent)]
     if not others or not upstream(here) or not guard_settings.read(here).policy.show_task:
         return

@@ -74,6 +74,7 @@ class Neighbours:
             unread = []
         else:
             writers = (stored.entry.writer for stored in unread if not (stored.entry.ignored or stored.entry.clean))
+            # `with_files` has the agents whose changed files this agent was already told about.
             first_writers = set(_others(agent, writers)) - bookmark.with_files
             if after_commit:
                 first_writers -= bookmark.introduced
@@ -85,17 +86,22 @@ class Neighbours:
         changed_files = ChangedFiles(agent, self._sessions, bookmark)
         changes = changed_files.relevant_entries(unread)
         lines += changed_files.news(recorder, changes)
+        # A rewind to HEAD or the index looks the same as a discard by the user, so tell the agent that its changes are
+        # gone.
         if rewound := rejections.rewound(here.root, agent, unread):
             lines.append(f"synapse-git: {loss_wording.rejection(_few(rewound))}")
+        # With `passes_news`, the bookmark is stored only once this answer has been delivered.
         notices.move_bookmark(agent, here.root, bookmark, passes_news=bool(is_new or lines or newcomers or changes))
         return NeighbourNews(lines, bookmark.with_files, bool(bookmark.introduced))
 
     def _working_sessions(self, agent: str, here: Checkout, besides: Collection[str]) -> Iterator[str]:
         """Yield the other sessions in ``here`` that are working on a prompt, and so may write at any moment."""
         for other in self._sessions.present_in(here.root):
+            # Skip subagents, the agent's own session, and sessions that it already knows about.
             if other != session_of(other) or other == session_of(agent) or other in besides:
                 continue
             task = agent_tasks.of(self._sessions.env, other)
+            # If tasks are shown, wait until this session's task is known, so that the introduction can quote it.
             if task and task.working and (task.task or not guard_settings.read(here).policy.show_task):
                 yield other
 
@@ -132,6 +138,7 @@ class Neighbours:
         state = f"has uncommitted changes in {_few(paths)}" if paths else "has no uncommitted changes yet"
         if paths and session_of(other) != session_of(agent) and not self._sessions.is_live(session_of(other)):
             state = f"has ended, and left uncommitted changes in {_few(paths)}"
+        # If the other agent is idle and nobody has taken over its task, say how to do so.
         if other_task and not other_task.taken_by and self._sessions.actors.activity(other) is WorkState.IDLE:
             state += f". {ended_holders.takeover(other)}"
         return f"{texts.safe(other)}{task} {state}"

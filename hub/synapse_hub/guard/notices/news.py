@@ -55,8 +55,8 @@ class News:
         self._briefing = briefing
         self._conflicts = conflicts
         self._neighbours = Neighbours(guard.sessions, guard.work, guard.authorship)
-        self._word = partial(wording.render, guard.services, guard.checkouts, guard.sessions, guard.work)
-        self.whereabouts = Whereabouts(guard.services, guard.sessions.notices, guard.work, self._word)
+        self._render = partial(wording.render, guard.services, guard.checkouts, guard.sessions, guard.work)
+        self.whereabouts = Whereabouts(guard.services, guard.sessions.notices, guard.work, self._render)
         self._reports = reports
         self._publisher = publisher
         # Sessions that have started and still need their greeting. Some agent programs pass no hook output to the model
@@ -99,6 +99,7 @@ class News:
         is returned right after the switch, so that the agent can pass it on.
         """
         event = run.event
+        # A `Dialect` describes one agent program. `shown` is set if that program shows a hook's text to the user.
         if dialect.shown:
             is_due = event.moment is Moment.TURN_END and not event.subagent
         else:
@@ -120,12 +121,14 @@ class News:
             worktree_notices.forget(self._guard.sessions.notices, run)
             self._not_greeted[run.agent] = None
             trim(self._not_greeted, _MAX_SESSIONS)
+            # If the program would not pass this answer to the model, the greeting waits for a later hook.
             if not dialect.reads_at_start:
                 return []
         if run.event.moment is Moment.PROMPT and dialect.reads_at_prompt and run.home:
             try:
                 return self._collect(run)
             except CheckoutError:  # the next call reports a broken history
+                # Nothing that was collected so far will be shown, so none of it may be marked as delivered.
                 receipts.current().cancel()
         return self._collect(run) if run.event.moment in (Moment.START, Moment.AFTER, Moment.BATCH_END) else []
 
@@ -152,7 +155,7 @@ class News:
         # is not known yet.
         if event.moment is not Moment.START and not event.subagent:
             lines += guard.sessions.comments.fitting(run.agent, token_budget - tokens.count(*lines))
-        lines += notices.fitting(run.agent, token_budget - tokens.count(*lines), partial(self._word, run.agent))
+        lines += notices.fitting(run.agent, token_budget - tokens.count(*lines), partial(self._render, run.agent))
         lines += self._messages(run, token_budget - tokens.count(*lines))
         # After an edit, begin by confirming it. Otherwise a model takes the notice for a refusal, and repeats the edit.
         was_edit = event.edits and not (event.command or event.failed)
@@ -197,6 +200,7 @@ class News:
         boxes = services.hub.state.mail.boxes
         finished_subagents = [name for name in boxes if agent_names.acts_for(agent, name) and not sessions.get(name)]
         session = sessions.get(agent)
+        # A "worker" is a session that a `synapse-git run` has started. It also reads the messages to that run's name.
         run_names = [session.run_name] if session and session.run_name and session.kind is ActorKind.WORKER else []
         lines: list[str] = []
         for name in (agent, *finished_subagents, *run_names):

@@ -34,6 +34,7 @@ class OthersEdits:
         self.changes = changes
         self._recorder = recorder
         self._versions = FileVersions(recorder.store, recorder.tree, HISTORY_MAX_FILE_BYTES)
+        # The history has a state only for a file that differs from HEAD. Otherwise this is None.
         self._state = recorder.store.file(recorder.id, self.path)
 
     @property
@@ -48,6 +49,7 @@ class OthersEdits:
 
     @property
     def is_deletion(self) -> bool:
+        # A version with mode 0 is a missing file.
         return not self.changes[-1].entry.after.mode and not self._present.mode
 
     @property

@@ -67,6 +67,8 @@ def _is_own_reset(stored: Stored, agent: str) -> bool:
     is_removed_by_name = not entry.after.mode and entry.writer.how == "sure"
     if entry.moved or is_removed_by_name:
         return False
+    # `status` is empty if the removed changes are already back. `removal` means that the whole file was reset, deleted
+    # or overwritten.
     return bool(stored.status) and entry.removal and entry.writer.may_be(agent)
 
 

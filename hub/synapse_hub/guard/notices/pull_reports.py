@@ -26,6 +26,7 @@ from synapse_hub.guard.sessions.notices import Notices
 
 def report(new_context: NewContext, run: HookRun, pull: WatchedPull) -> None:
     """Tell the agents concerned if the pull has failed, or has changed a claimed file or a dependency lock file."""
+    # If the pull has stopped in an unfinished merge, `tell_of_open_merge` reports that instead.
     if not os.path.isdir(pull.here.git_dir) or open_merges(pull.here.git_dir):
         return
     with suppress(CheckoutError):  # the next call reports a broken history
@@ -50,8 +51,10 @@ def tell_of_open_merge(notices: Notices, new_context: NewContext, run: HookRun, 
         if notices.has_told(run.agent, key):
             continue
         ctx = new_context(run.author, here)
+        # The maker of any Git operation, including a merge, is recorded under the kind "rebase".
         owner = ctx.maker(here, "rebase", merge)
         blocked_agents = ctx.at_work(here).agents if owner == OWN else ()
+        # Say nothing unless this agent's merge blocks others, or the merge is another running agent's.
         if not blocked_agents and not owner.is_live:
             continue
         state = "is unfinished"
@@ -76,6 +79,7 @@ def _report_claimed(ctx: CheckContext, pull: WatchedPull, changed: frozenset[str
     The holders of the claims need no notice from here. The journal tells them of every such move of HEAD.
     """
     here, at_work = pull.here, pull.move.at_work
+    # A "typed" claim is an explicit one, as opposed to one that an edit took automatically.
     if not at_work.has_typed_claim:
         return
     if claimed := pull_lookups.claimed_files(ctx, here, at_work, changed):
@@ -114,6 +118,7 @@ def _report_failure(ctx: CheckContext, pull: WatchedPull) -> None:
             f"synapse-git: A merge of {texts.safe(ctx.agent)} has failed, and Git may have reset and rewritten "
             f"{shown}. Read that again before you edit. If lines are missing:  synapse-git recover",
         )
+    # `landing` is the argument with which `synapse-git land` can bring in the commits, or '' if it cannot.
     if landing := pull_lookups.landing_name(ctx, here, pull.source):
         next_step = advice.land_beneath(pull.move.place, landing)
     else:

@@ -34,10 +34,13 @@ def render(sessions: Sessions, reader: str, store: Store, notice: LinesLost) -> 
 
 def _needs_report(sessions: Sessions, reader: str, store: Store, work: LeftWork, file: LeftFile) -> bool:
     """Return true if ``file`` has displaced edits of ``reader`` that have not been reported to it yet."""
+    # A holder's `listener` receives its notices: the agent itself or, for a finished subagent, its session. The holder
+    # '' is the user.
     if reader not in map(sessions.listener, filter(None, file.holders)):
         return False
     if sessions.notices.has_told(reader, work.key_of(file)):
         return False
+    # `root` is '' if the worktree was removed.
     if work.whereabouts is WorkLocation.CONFLICT or not work.root:
         return True
     # The edits may be back in the file already, although the edit history has not recorded that yet.

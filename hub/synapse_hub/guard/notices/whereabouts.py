@@ -75,6 +75,7 @@ class Whereabouts:
 
     def check(self, run: HookRun, home: Checkout) -> None:
         """Queue a notice if the checkout or branch has changed, and store the branch that the agent now knows."""
+        # For a submodule, `outer` is the outermost superproject. Otherwise it is the checkout itself.
         self.compare_checkout(run, home.outer)
         self.compare_branch(run, home)
         if (waiting := self._waiting_switches(run.agent, home)) and _has_chosen_branch(run, home):
@@ -119,6 +120,7 @@ class Whereabouts:
             if not is_in_submodule and _looks_like_worktree(here, event.directory):
                 notices.add(run.agent, f"synapse-git: This folder is not a worktree. Git acts on {description}.")
         elif event.moment is Moment.AFTER and _MAY_CHANGE_DIRECTORY.search(event.command):
+            # The agent has changed directory itself. Tell it only if it knows no branch in this checkout yet.
             if notices.branch(run.agent, here.root) is None:
                 notices.add(run.agent, f"synapse-git: You are now in {description}.")
         elif os.path.lexists(f"{previous_root}/.git"):
@@ -201,6 +203,7 @@ def _switched_roots(run: HookRun) -> set[str]:
 def _may_change_branch(effect: Effect) -> bool:
     match effect:
         case MovesHead("rebase"):
+            # `replays` is set for `git rebase UPSTREAM BRANCH`, which checks out BRANCH.
             return effect.replays is not None
         case MovesHead():
             return effect.how != "pull"
@@ -228,6 +231,8 @@ def _uses_current_branch(step: Step) -> bool:
     for effect in step.effects:
         match effect:
             case Lands():
+                # `synapse-git land` acts on the current branch with `--rebase`, or if it has neither operands nor
+                # `--all`.
                 return effect.rebase or not (effect.names or effect.everything)
             case Pushes():
                 return not effect.refspecs or any(map(_FROM_HEAD.match, effect.refspecs))

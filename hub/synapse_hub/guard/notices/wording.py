@@ -86,6 +86,8 @@ def _undone(work: WorkOwners, here: Checkout, notice: kinds.Undone) -> NoticeTex
     if not paths:
         return NoticeText("")
     locations = _shown(paths)
+    # `changes` is set if only selected changes were undone. `turns` is the number of undone turns (a turn is the work
+    # on one prompt), or 0 if all changes were undone. `which` names those turns in words.
     if notice.changes:
         what = "only your changes"
         locations = [described for path, described in notice.changes if path in paths] or locations
@@ -134,6 +136,7 @@ def _undo_reversed(sessions: Sessions, work: WorkOwners, here: Checkout, notice:
     recorder = work.checkout(here).recorder
     undone_turn_numbers: set[int] = set()
     keys: list[str] = []
+    # Other undos may still be in effect in the same files. Collect their turns, so that the notice can say so.
     for undo in standing_undos.find(recorder.store, recorder.id):
         still_undone = set(undo.paths).intersection(paths)
         if undo.writer == notice.owner and still_undone:
@@ -214,6 +217,7 @@ def _touched_up(sessions: Sessions, work: WorkOwners, here: Checkout, notice: ki
 
 
 def _rewritten(sessions: Sessions, work: WorkOwners, here: Checkout, notice: kinds.Rewritten) -> str:
+    # If the user has approved the rewrite (`is_agreed`), report it even if the owner has no lines left in the file.
     if not notice.is_agreed and not _with_lines_of(sessions, work, here, notice.owner, [notice.path]):
         return ""
     file = repo_paths.show(notice.path)

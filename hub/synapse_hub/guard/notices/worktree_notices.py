@@ -61,12 +61,18 @@ def tell_of_base(sessions: Sessions, run: HookRun, here: Checkout) -> None:
         parent = _parents_branch(sessions, run, here)
         if distance := base_distance.measure(here.git_dir, parent=parent):
             # A subagent's work goes back to its parent's branch, which has the unpushed commits already.
-            update = distance if parent else base_distance.without_unpushed(here.git_dir, distance)
+            to_rebase_on = distance if parent else base_distance.without_unpushed(here.git_dir, distance)
             if distance.behind:
-                lines.append(_behind(distance, update))
+                lines.append(_behind(distance, to_rebase_on))
                 keys.append(_SETTLED + here.root)
-            if is_first and (update.may_rebase or update.may_update) and _finishes_by_rebase(sessions, run, here):
-                lines.append(_finishing(run, here, update))
+            # `may_rebase` means that the branch's commits are not pushed. `may_update` means that they are, but only to
+            # its own remote branch.
+            if (
+                is_first
+                and (to_rebase_on.may_rebase or to_rebase_on.may_update)
+                and _finishes_by_rebase(sessions, run, here)
+            ):
+                lines.append(_finishing(run, here, to_rebase_on))
     notices.say(agent, "\n".join(lines), keys)
 
 
@@ -82,6 +88,7 @@ def note_edit(notices: Notices, agent: str, here: Checkout) -> None:
 def forget(notices: Notices, run: HookRun) -> None:
     """At the start of a session whose context was cleared or compacted, arrange for the greeting to be repeated."""
     if run.home and run.event.source in ("clear", "compact"):
+        # "land" is the key that `mention_land` stores.
         notices.forget_key(run.agent, _GREETED + run.home.root, "land")
 
 
@@ -104,12 +111,12 @@ def _parents_branch(sessions: Sessions, run: HookRun, here: Checkout) -> str:
     return refs.branch(there.git_dir) if there and there.common_dir == here.common_dir else ""
 
 
-def _behind(distance: BaseDistance, update: BaseDistance) -> str:
-    """Describe ``distance``, and advise a rebase on the base of ``update``."""
+def _behind(distance: BaseDistance, to_rebase_on: BaseDistance) -> str:
+    """Describe ``distance``, and advise a rebase on the base of ``to_rebase_on``."""
     text = f"synapse-git: This worktree is {distance.describe()}."
-    if not update.behind or not update.may_rebase:
+    if not to_rebase_on.behind or not to_rebase_on.may_rebase:
         return text
-    return f"{text} If your task needs the newer code, update first:  synapse-git {update.rebase_arguments()}"
+    return f"{text} If your task needs the newer code, update first:  synapse-git {to_rebase_on.rebase_arguments()}"
 
 
 def _finishing(run: HookRun, here: Checkout, distance: BaseDistance) -> str:
@@ -142,6 +149,7 @@ def _finishes_by_rebase(sessions: Sessions, run: HookRun, here: Checkout) -> boo
     has_company = any(session_of(other) != session_of(run.agent) for other in sessions.present_in(here.root))
     if run.event.subagent or has_company or not settings.BRIEF.is_on(here.settings):
         return False
+    # If the user finishes branches with a full `land`, `mention_land` gives that advice instead.
     return not _landing_advice(here)
 
 

@@ -50,6 +50,8 @@ class CommandChecks:
         Raises: Rejected, SynapseError.
         """
         paths = self._without_exempt(agent, here, in_tree(files, here))
+        # Describe what was found as "facts", on which `_enforce` decides. A claim of the user is a `Question` for
+        # approval.
         facts: list[Fact] = list(map(Question, self._claims.persons.questions(agent, here, paths)))
         if problem := self._claims.judge_edit(agent, here, paths, tells_holder=False):
             facts.append(Claimed(here, problem))
@@ -61,10 +63,12 @@ class CommandChecks:
 
     def check_undo(self, here: Checkout, request: UndoRequest, work: Work, targets: Targets) -> None:
         """Check that the agent may undo the lines that the planned writes (``targets``) would take away."""
+        # `actor` is the agent that asks for the undo. It is '' if the user asks, who needs no permission.
         if not request.actor:
             return
         passed = passed_work.taken_by_undo(self._claims.lines, here, request, work, targets)
         facts = self._affected_work("undo", here, request, targets, passed)
+        # These options also remove lines that the user may have written.
         if request.with_doubtful or request.with_corrections:
             facts.append(NamedWork("undo", Place(here.root), Owner(Relation.DOUBTFUL), tuple(sorted(targets))))
         self._enforce(request.actor, "undo", facts, is_dry_run=request.dry_run)
@@ -101,6 +105,7 @@ class CommandChecks:
         """Return one fact for the changes of ``request.writer``, and one for each agent that has taken some over."""
         view, place = self._sessions.viewpoint(request.actor), Place(here.root, agent=request.actor)
         holder = owners.of_named(request.writer, view, here.outer.root)
+        # With `is_exact`, an approval covers only this call. That applies if committed changes are undone too.
         facts = (
             [NamedWork(action, place, holder, tuple(sorted(targets)), is_exact=request.committed)] if targets else []
         )
@@ -113,6 +118,10 @@ class CommandChecks:
     def _enforce(
         self, agent: str, command: str, facts: Iterable[Fact], reason: str = "NOT_OWNER", *, is_dry_run: bool = False
     ) -> None:
+        """Raise `Rejected` unless the rules allow ``facts``. ``reason`` is its code if the refusal has none of its own.
+
+        A dry run is refused only if no approval could allow the command.
+        """
         findings = [Finding(f"synapse-git {command}", fact) for fact in facts]
         try:
             if is_dry_run:

@@ -75,7 +75,9 @@ class PublishQueue:
     def join(self, agent: str, pid: int, root: str, base: str) -> list[str]:
         """Queue the call that runs the process ``pid``, and return the agents ahead of it. If none, it may proceed.
 
-        For ``base``, see `publish_targets.find`. Raises: SynapseError.
+        ``base`` is the branch from which `land` is about to update, such as ``origin/main``. It is '' for `alone`.
+
+        Raises: SynapseError.
         """
         place = self._find_or_add(agent, pid, root, base)
         if place is None or place.has_left:
