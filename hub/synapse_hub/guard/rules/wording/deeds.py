@@ -73,6 +73,7 @@ def of(finding: Finding, harms: Sequence[Harm]) -> list[Impact]:  # noqa: C901 -
     """Return the impacts of ``finding`` on one agent. ``harms`` must be the finding's harms to that agent only."""
     command, fact = finding.command, finding.fact
     items = tuple(dict.fromkeys(harm.item for harm in harms))
+    # Do not extend an approval to the holder's other lines if the user may have saved some of the affected ones.
     lasts = not any(harm.holder.may_be_persons for harm in harms)
     match fact:
         case Loss():
@@ -132,7 +133,10 @@ def in_words(deeds: Sequence[Impact], whose: str = "its") -> str:
 
 
 def degree_of(loss: Loss) -> Degree:
-    """Return the degree of harm that the user has to approve for this loss."""
+    """Return the degree of harm that the user has to approve for this loss.
+
+    `Degree.KEEP` loses nothing, `Degree.EDIT` changes or deletes named files, and `Degree.DISCARD` is the highest.
+    """
     match loss.effect:
         case Discards(source="stash"):
             return Degree.KEEP
@@ -162,6 +166,7 @@ def _of_loss(loss: Loss, paths: tuple[str, ...], *, lasts: bool) -> Impact:
     # Questions reserve the word "discard" for the highest degree of harm.
     if (degree, verb) == (Degree.EDIT, "discard"):
         verb = "delete"
+    # In these two cases something would be lost for good. The question warns of that, and the approval does not last.
     if loss.uncopied:
         return Impact(verb, degree, loss.place.root, paths, warning=phrases.NO_COPY)
     if loss.comes_back == "cut off":
@@ -179,14 +184,17 @@ def _of_named_work(work: NamedWork) -> Impact:
             return deed._replace(verb="move to a new worktree")
         case "redo":
             return deed._replace(verb="bring back")
+        # With `is_exact`, an approval covers only this call.
         case _ if work.is_exact:
             return deed._replace(thing=f"changes in {phrases.paths(work.paths, _MAX_NAMED_FILES)}")
         case _:
+            # A joint commit includes the holder's changes together with the agent's own.
             return deed._replace(lasts=not work.is_joint)
 
 
 def _of_rewind(rewind: Rewind, harms: Sequence[Harm]) -> Impact:
     root = rewind.place.root
+    # None of the commits is the holder's. It only has uncommitted work on top of them.
     if all(harm.verb is not Verb.REWRITE_COMMIT for harm in harms):
         return Impact(
             f"rewrite {phrases.commits(rewind.commits) or 'commits'}, which is the base of", Degree.KEEP, root
@@ -228,6 +236,7 @@ def _commits_phrase(commits: Sequence[NamedCommit]) -> str:
 
 def _of_stash(stash: Stash, harms: Sequence[Harm]) -> list[Impact]:
     ids = tuple(entry.id for entry in stash.entries if entry.id)
+    # A harm's `item` is an entry's id if the holder made the entry, and a path if the holder has lines in it.
     paths = tuple(sorted({harm.item for harm in harms if harm.item not in ids}))
     if paths:
         thing = f"stashed work in {phrases.paths(paths, _MAX_NAMED_FILES)}"

@@ -51,6 +51,8 @@ def _of_ruling(ruling: Ruling, reader: RefusedAgent) -> Explanation:
     objection = ruling.objection
     part = reasons.of(objection, reader)
     is_about_lines = isinstance(objection.fact, Loss | ChangedLines | GitChange)
+    # The verdict is `CONFIRM` (refused once, and the user is asked if the agent repeats the call) or `FINAL` (no
+    # approval helps).
     if is_about_lines and ruling.verdict >= Permission.CONFIRM and not part.code:
         # Use the same error code as for a refusal that is caused by the claim on those lines.
         part = part._replace(code=SCOPE_CONFLICT)
@@ -70,6 +72,7 @@ def _of_ruling(ruling: Ruling, reader: RefusedAgent) -> Explanation:
 def _wait_for_writers(move: HeadMove, reader: RefusedAgent) -> str:
     """Say how to wait until the working agents have committed, or ended their turns."""
     wait = PrintedWait(move.place.root, move.at_work.being_edited[:_MAX_AWAITED_FILES])
+    # `is_woken`: the agent's program resumes it when a background command ends, so it can wait in the background.
     if reader.is_woken:
         return background_waits.advice(wait.command)
     return background_waits.short_advice(wait.operands)
@@ -80,6 +83,7 @@ def _holder_ways(decision: Decision, reader: RefusedAgent) -> Sequence[str]:
     if any(map(_has_other_update, decision.rulings)):
         # The agent has a command that works without the holder. Messaging the holder would waste a tool call of each.
         return ()
+    # The rulings are the objections that stand against the call, strictest first.
     for ruling in decision.rulings:
         if ruling.verdict is Permission.FINAL:
             ways = _about_final(ruling, reader, is_alone=len(decision.rulings) == 1)
@@ -108,8 +112,10 @@ def _about_final(ruling: Ruling, reader: RefusedAgent, *, is_alone: bool) -> Seq
         # If a stash, reset or removal is refused for more than the claimed files, waiting for those files would not
         # help.
         return holder_advice.about_claims(reader, fact, offers_wait=fact.is_edit or is_alone)
+    # `problem` is the hub's refusal because of claims. It is empty if no claim is in the way.
     if isinstance(fact, GitChange) and fact.problem:
         return git_changes.about_holders(fact, ruling.objection.harms, reader)
+    # If Git would refuse the command anyway, or agents may never run it, the holder cannot help.
     if not holder or ruling.why in (Final.NEEDS_CORRECTION, Final.ALWAYS_DENIED):
         return ()
     if isinstance(fact, ChangedLines):

@@ -117,6 +117,7 @@ def unrecoverable(command: str, removed: RemovedRepositories | RemovedFolders) -
 def push_to_main(command: str, push: PushToMain) -> Explanation:
     remote = phrases.remote(push.remote)
     main, branch = texts.safe(push.main), push.unnamed_from or push.current
+    # `unnamed_from` is the local branch that Git's settings push to main, if the command does not name main.
     if push.unnamed_from:
         reason = (
             f"{command} would move {main} on {texts.safe(remote)}, although it does not name {main}: "
@@ -149,6 +150,7 @@ def main_amend(command: str, amend: MainAmend) -> Explanation:
         f"{command} would amend {phrases.commits([amend.commit])}, which is not yours, and is already on "
         f"{texts.safe(amend.main)}. Your changes would end up in a copy of that commit."
     )
+    # `operation` is a Git command that has stopped at a conflict, such as `rebase`.
     if amend.operation:
         git = "git" if amend.place.is_current else f"git -C {texts.shell(amend.place.root)}"
         go_on = f"GIT_EDITOR=true {git} {amend.operation} --continue"
@@ -158,6 +160,7 @@ def main_amend(command: str, amend: MainAmend) -> Explanation:
 
 def pruned_worktree(command: str, pruned: PrunedWorktree) -> Explanation:
     recorded = repo_paths.show(pruned.recorded)
+    # `root` is '' if the worktree cannot be seen from this side of a mount.
     if pruned.root:
         reason = (
             f"{command} would break the worktree {repo_paths.show(pruned.root)}. "
@@ -211,6 +214,7 @@ def setting(command: str, forbidden: Setting) -> Explanation:
     if key in ("core.hookspath", "core"):
         refusal = _bypass_refusal(command, "core.hooksPath as it is")
         way = "To turn the project's own hooks on, name the directory that has them:  git config core.hooksPath DIR"
+        # The scope "command" sets the value for one Git command only.
         is_lasting = forbidden.effect.scope != "command"
         return refusal._replace(ways=(way, *refusal.ways)) if is_lasting else refusal
     if key.partition(".")[0] == "synapse":
@@ -283,7 +287,7 @@ def damage(command: str, damaged: Damage) -> Explanation:
     return Explanation(reason, (way,))
 
 
-def _bypass_refusal(command: str, left: str) -> Explanation:
-    """Refuse a command that would disable the guard. ``left`` completes the sentence "Leave …"."""
-    reason = f"{command} would bypass the guard, which protects everybody's work. Leave {left}."
+def _bypass_refusal(command: str, what_to_leave: str) -> Explanation:
+    """Refuse a command that would disable the guard. ``what_to_leave`` completes the sentence "Leave …"."""
+    reason = f"{command} would bypass the guard, which protects everybody's work. Leave {what_to_leave}."
     return Explanation(reason, ("If the guard seems broken:  synapse-git doctor",))

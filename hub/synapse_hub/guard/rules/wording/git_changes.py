@@ -6,6 +6,7 @@ commits only Ben's work. Start at `explain`.
 Names used throughout:
 
 - ``holders``: for each file, the other agents or the user whose uncommitted lines would be included.
+- ``owners``: the holders of one file, as `Owner`s. `max` gives the one whose work is best protected.
 - ``held``: the files of the change that somebody else has claimed.
 - ``problem``: the hub's refusal because of claims, as a JSON object. Its ``conflicts`` describe those claims.
 - ``way``: a suggested next step. An operation's ``way_out`` is the command that aborts it, if there is one.
@@ -71,6 +72,7 @@ def about_holders(change: GitChange, harms: Sequence[Harm], reader: RefusedAgent
     if not context.by_agent:
         address = reader.short_address(holder)
         way = holder_advice.about_command(conflicts[0]) if is_held_by_command else holder_advice.ask(address)
+        # `quiet_s` is how long a holder has been inactive, if the hub reports it as such.
         return [way, *(texts.takeover(conflict) for conflict in conflicts if conflict.get("quiet_s"))]
     # If the commit includes others' files by accident, the agent should leave those out instead of waiting for them. It
     # then only waits for explicit claims.
@@ -90,6 +92,7 @@ def question(change: GitChange, harms: Sequence[Harm], *, names_way_out: bool) -
     at_stake = f"git {context.operation.name} {_would_include(holders)}"
     if context.operation.way_out or not names_way_out:
         return at_stake
+    # `by_hook` has the files that the project's pre-commit hook has staged.
     if _advises_own_lines(work, holders) or not set(context.by_hook).isdisjoint(holders):
         way = commit_lines(work.place, work.options, work.limits)
         if lacking := ", ".join(git_only_options(work.options)):
@@ -135,6 +138,7 @@ def _ways(change: GitChange, holders: Holders, held: Collection[str]) -> list[st
     """Suggest what the author can do without anybody's help, best first."""
     context, work = change.context, change.work
     unclaimed = [path for path in holders if path not in held]
+    # A `shared` file also has changes of the committing agent.
     mixed_files = [file for file in work.files if file.path in holders and file.shared]
     # Suggest naming the files explicitly only if the changes in them may be the user's, and the author has no lines of
     # its own in any of them. Naming the files then lets those changes into the commit.
@@ -148,6 +152,7 @@ def _ways(change: GitChange, holders: Holders, held: Collection[str]) -> list[st
         return [f"Abort the {context.operation.name}:  {context.operation.way_out}"]
 
     ways = _to_commit_own(change, holders, held)
+    # The commit takes Git's real index, and it was not the user who staged everything in it.
     is_staged = os.path.basename(context.index_file) == "index" and not work.persons_index
     to_unstage = [file.path for file in mixed_files if PERSON not in file.owners and file.path not in context.unstaged]
     if to_unstage and is_staged:
@@ -165,6 +170,7 @@ def _ways(change: GitChange, holders: Holders, held: Collection[str]) -> list[st
 def _to_commit_own(change: GitChange, holders: Holders, held: Collection[str]) -> list[str]:
     """Suggest a command that commits the author's own work, and leaves out the work of others as far as possible."""
     context, work = change.context, change.work
+    # Partners have rewritten the author's lines, or the author theirs. Such changes can only be committed together.
     partners = {owner for file in work.files if file.path in holders for owner in file.joined}
     if partners and all(partner.relation is Relation.IDLE for partner in partners):
         return [advice.commit_with_partners(work, sorted({partner.name for partner in partners}))]
@@ -223,12 +229,14 @@ def _ways_for_others_work(
         leave_it = f"A {operation} is under way: leave it to whoever began it."
         finish = f"If you were asked to finish it, resolve its conflicts, and name the files to include:  {add_by_name}"
         return [leave_it, finish] if may_name else [leave_it]
+    # `brought` has the files that the operation itself has changed.
     if change.operation.way_out and (unrelated := [path for path in others if path not in change.brought]):
         unstage = f"{_git(change, unrelated)} reset --quiet -- {as_arguments(unrelated, _MAX_PATHS_FOR_AGENTS)}"
         return [f"Unstage that work, and go on without adding it again:  {unstage}"]
     if change.operation.way_out:
         warning = f"Unstaging those files would also drop the {operation}'s changes to them."
         return [warning, f"To include their edit, name the files:  {add_by_name}"] if may_name else [warning]
+    # `listed` has all of the change's paths, as Git spells them.
     unclaimed = [path for path in change.listed if path not in held]
     commit_all = _commit(unclaimed, change) if len(unclaimed) <= _MAX_PATHS_FOR_AGENTS else add_by_name
     if change.index_file.endswith("/index") and not held and any(path in change.unstaged for path in others):
@@ -344,6 +352,8 @@ def _way_without_claimed(held: Collection[str], problem: Mapping[str, Any], chan
     if by_writer or index_name.startswith("next-index-") or index_name == "index.lock":
         if len(held) == len(change.listed):
             return "Every file in this commit is claimed by someone else."
+        # `held` may be only some of the `total` claimed files. The unclaimed ones are then unknown, and a placeholder
+        # is shown.
         unclaimed = [name for name in change.listed if name not in held] if len(held) >= total else []
         return f"Commit the rest:  {_commit_lines(unclaimed, change) if by_writer else _commit(unclaimed, change)}"
     alone = "Nothing else is staged.\n" if len(held) == len(change.listed) else ""

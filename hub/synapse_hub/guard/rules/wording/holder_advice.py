@@ -81,6 +81,7 @@ def about_lines(reader: RefusedAgent, changed: ChangedLines, holder: Owner) -> l
     if way := _instead_of_waiting(reader, [holder.name]):
         return [way]
     ways = about_owner(reader, holder)
+    # A `WAITING` holder has finished its prompt, but will continue by itself.
     if holder.relation not in (Relation.WORKING, Relation.WAITING):
         return ways
     if reader.is_woken:
@@ -105,6 +106,7 @@ def about_claims(reader: RefusedAgent, claimed: Claimed, *, offers_wait: bool) -
         return before_wait(reader, holder, wait)
     if offers_wait and not wait and (is_held_by_command or not reader.actors.is_idle(holder)):
         files = background_waits.for_conflicts(claimed.here, conflicts).operands
+        # `RESERVE` is the key of a command that waits for the file and then claims it.
         wait = _short_wait(files, claimed.problem.get(problems.RESERVE, ""))
     ways = [about_command(conflicts[0])] if is_held_by_command else about_name(reader, holder)
     return [*ways, wait] if wait else ways

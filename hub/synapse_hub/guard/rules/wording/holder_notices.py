@@ -73,6 +73,7 @@ class ApprovedNotice(NamedTuple):
 
     def in_words(self) -> str:
         """Return a phrase such as ``drop your commit "Add a tax"``, or '' if only uncommitted lines are affected."""
+        # Only deeds about things other than uncommitted lines, such as commits or processes, have ids.
         return deeds.in_words([deed for deed in deeds.of(self.finding, self.harms) if deed.ids], whose="your")
 
     def _limited_to(self, taken: Collection[str]) -> ApprovedNotice:
@@ -110,9 +111,11 @@ def of(objections: Sequence[Objection], decision: Decision, agent: str) -> list[
     notices: list[HolderNotice] = []
     for objection in objections:
         for holder, harms in _by_holder(objection):
+            # `CARRY` is an action that can lose nothing, such as moving a file or renaming the branch.
             is_carried = any(harm.verb is Verb.CARRY for harm in harms)
             if is_carried and isinstance(objection.fact, Loss | HeadMove | Stash):
                 notices.append(_of_carried(holder, agent, objection.finding.command, objection.fact))
+    # The rulings are the objections that were not simply allowed. If the call runs, the user has approved them.
     for ruling in decision.rulings:
         for holder, harms in _by_holder(ruling.objection):
             approved = ApprovedNotice(holder, agent, ruling.objection.finding, tuple(harms))

@@ -37,6 +37,7 @@ from synapse_hub.guard.rules.wording import deeds, git_changes, reasons, repeate
 from synapse_hub.guard.rules.wording.deeds import Impact
 from synapse_hub.guard.rules.wording.holder_advice import RefusedAgent
 
+# What a lasting approval also allows, by degree of harm. Each degree includes the milder ones.
 _ALSO_ALLOWED = {
     Degree.KEEP: "commit or stash",
     Degree.EDIT: "edit, delete or commit",
@@ -135,9 +136,11 @@ def _of_agent(
     holder: str, all_deeds: Sequence[Impact], agent: str, add_contents: AddContents
 ) -> Iterator[ApprovalItem]:
     """Yield the approval items for an idle session. They share one question, which lists all effects on its work."""
+    # `Degree.NONE` is harmless, such as a new branch at HEAD, and needs no question.
     asked = [deed for deed in all_deeds if deed.degree is not Degree.NONE]
     if not asked:
         return
+    # An approval that "lasts" covers all of the holder's work in the checkout, for the rest of the agent's turn.
     lasts = all(deed.lasts for deed in asked)
     sentences = [f"{texts.safe(holder)} is idle. This would {deeds.in_words(asked)}."]
     sentences += dict.fromkeys(deed.warning for deed in asked if deed.warning)
@@ -146,6 +149,8 @@ def _of_agent(
         sentences.append(f"A yes also lets {texts.safe(agent)} {rest}, for this request only.")
     question = " ".join(sentences)
 
+    # A deed without `ids` is about uncommitted work, and is approved by its paths. `ids` identify commits, stash
+    # entries and the like.
     paths_by_harm = defaultdict[tuple[str, Degree, bool], set[str]](set)
     for deed in asked:
         if not deed.ids:
