@@ -98,6 +98,7 @@ def _uninstall_everywhere(context: Context) -> int:
 
     The agents' hooks are removed first, because they could install the guard in a repository again.
     """
+    # Turn off the automatic installation of the guard in repositories.
     setup_scope.switch(context.env, on=False)
     roots, hub_failure = _guarded_roots(context)
     agents, failed = agent_hooks.uninstall_everywhere(roots, context.env)
@@ -251,10 +252,12 @@ def _uninstall_here(context: Context) -> _Removal:
     here = context.checkout
     report = in_submodules_too(context, here, _remove_hooks)
     with suppress(CheckoutError):
+        # `other_sides` lists other installations that guard the same checkout, such as one in a container.
         if report["changed"] and other_sides(here):
             output.message(f"note: this also removes the guard for any container or host that shares {here.root}")
     agent_names.forget_default_agent(here.outer.git_dir)
     waiting_hooks.dismiss(context.hub, checkout.all_of(here.root, context.env))
+    # A worktree without an ID has never had a claim.
     if here.tree():
         try:
             worktree_setup.tell_hub_of_all(context, here)
@@ -295,10 +298,14 @@ def _forget_ids(context: Context, here: Checkout) -> _KeptFiles:
     git_dirs, why = checkout.all_git_dirs(here.common_dir), ""
     claims = []
     try:
-        trees = {f"wt:{tree_id}" for git_dir in git_dirs if (tree_id := checkout_ids.lookup(git_dir, "worktree"))}
+        worktree_ids = {
+            f"wt:{tree_id}" for git_dir in git_dirs if (tree_id := checkout_ids.lookup(git_dir, "worktree"))
+        }
         project = f"local:{checkout_ids.lookup(here.common_dir, 'repository')}"
-        known = hub_client.claims(context.hub)
-        if claims := [claim for claim in known if claim["worktree"] in trees or claim["namespace"] == project]:
+        all_claims = hub_client.claims(context.hub)
+        if claims := [
+            claim for claim in all_claims if claim["worktree"] in worktree_ids or claim["namespace"] == project
+        ]:
             holders = output.listed(
                 [f"{texts.safe(claim['owner'])} (task {claim['task_id']})" for claim in claims], most=3
             )

@@ -43,11 +43,14 @@ def run(context: Context, request: CommitRequest, wait_s: float) -> bool:
     """
     with work_access.open_work(context) as work, parsers.cached():
         _see_as_commit_does(context, work, request)
+        # `request.result` is set if another agent has already committed these changes. Otherwise the request is out of
+        # date if the user has prompted the agent or reassigned its task, or if the agent has new changes.
         if not request.result and (request.is_called_off(context.hub) or joint.has_new_lines(work, request)):
             return False
         wait = CommitWait(context, work, replace(request, phase="sleeping", process=claiming.process_id(os.getpid())))
         progress = _sleep(context, wait, time.monotonic() + wait_s)
         holder_waits.announce_waking(context, request.agent)
+        # The commit still has to wait, so the time has run out. Leave the request in the hub for the next wait.
         if isinstance(progress, Waiting):
             wait.leave("paused", has_failed=request.has_failed)
             raise commit_wait_advice.must_wait(context, wait, progress)
@@ -56,7 +59,10 @@ def run(context: Context, request: CommitRequest, wait_s: float) -> bool:
 
 
 def _see_as_commit_does(context: Context, work: Work, request: CommitRequest) -> None:
-    """Make ``work``, the checkout's uncommitted changes, attribute lines to writers as the refused `commit` did."""
+    """Make ``work``, the checkout's uncommitted changes, attribute lines to writers as the refused `commit` did.
+
+    A "writer" is an agent or the user. A "correction" is the user's change to one of the agent's uncommitted lines.
+    """
     names = [request.agent]
     with_corrections = "--no-corrections" not in request.terms.flags
     apply_viewpoint(context, work, names)
@@ -64,6 +70,8 @@ def _see_as_commit_does(context: Context, work: Work, request: CommitRequest) ->
         work.take_corrections(written_by(*names))
     else:
         work.leave_corrections(written_by(*names))
+    # In the paths that the commit named, a change that may be the agent's counts as the agent's. A "doubtful" change is
+    # one that may be the user's.
     work.take_uncertain(names, map(repo_paths.from_wire, request.terms.pathspecs), with_doubtful=with_corrections)
 
 

@@ -85,6 +85,7 @@ def _overlaps_with_shared(context: Context, granted: ClaimReply) -> Iterator[str
             continue  # the claim belongs to the `run` that started this command, so it does not block us
         location = worktree_setup.root_of(context, other["worktree"]) or "the tree that all worktrees share"
         is_explicit_in_checkout = other["worktree"] and ClaimKind.of(other["task_id"]) is ClaimKind.EXPLICIT
+        # `project()` is None unless the repository belongs to a team.
         if is_explicit_in_checkout and context.checkout.project() is None:
             effect = (
                 "Your claim does not stop its holder from committing the files that it had first. "
@@ -105,6 +106,8 @@ def _overlaps_with_shared(context: Context, granted: ClaimReply) -> Iterator[str
 def mention_other_worktrees(context: Context, paths: Sequence[str]) -> None:
     """Print who holds ``paths`` in another worktree, after `check` has found them free in this one."""
     here = context.checkout
+    # Without a namespace, nothing was ever claimed in this repository. With `shares()`, claims count in all worktrees,
+    # so `check` has already considered them.
     if not here.namespace() or here.shares():
         return
     with suppress(SynapseError):  # the result of `check` is still valid, even if the hub has stopped since
@@ -141,4 +144,5 @@ def _is_rival(other: Claim, agent: str, tree: str) -> bool:
         return False
     if ClaimKind.of(other["task_id"]) is ClaimKind.LANDING:
         return False
+    # A claim has a `process` if it belongs to a `run`.
     return "process" in other or not agent_names.related(other["owner"], agent)

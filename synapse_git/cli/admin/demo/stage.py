@@ -172,7 +172,7 @@ def _hook(event: str, call: Mapping[str, object], env: Mapping[str, str], root: 
     return dict(json.loads(process.stdout or "{}").get("hookSpecificOutput", {}))
 
 
-def _show(scene: DemoStep, refusal: str, printed: str) -> None:
+def _show(scene: DemoStep, error: str, printed: str) -> None:
     """Print a step and its output. click leaves out the colours if the output is not a terminal."""
     if scene.heading:
         click.echo(f"\n{click.style(scene.heading, underline=True)}")
@@ -182,9 +182,9 @@ def _show(scene: DemoStep, refusal: str, printed: str) -> None:
         click.echo(f'{name} gets your prompt: "{scene.prompt}"')
     click.echo(f"{name} {click.style(_caption(scene), bold=True)}")
     lines = []
-    for line in (refusal or printed).splitlines():
+    for line in (error or printed).splitlines():
         lines += textwrap.wrap(line, _WIDTH) or [""]
-    if refusal:
+    if error:
         lines[0] = click.style(lines[0], fg="red")
     for line in lines:
         click.echo(f"  {line}".rstrip())

@@ -43,6 +43,7 @@ def standby(context: Context, listen: str, journal: str) -> None:
     """
     share_journal(context, "standby", journal, listen)
     health = context.query("/v2/health").document
+    # `stands_by` is a text that says why this hub grants no claims, or '' if it is the leader.
     if health["stands_by"]:
         # Wait, so that it is safe to stop the leader as soon as this command has ended.
         time.sleep(_MEMBERS_KNOW_S)
