@@ -19,15 +19,15 @@ _SHOWN = 5
 
 def mention(context: Context, work: Work, agent: str, enclosed: Sequence[EnclosedLines]) -> None:
     """Quote each line whose writer is in doubt, with the commands that add it to the commit of ``agent``."""
-    enclosed = [lines for lines in enclosed if any(map(_may_be_misjudged, lines.writers))]
-    for lines in enclosed[:_SHOWN]:
-        names = names_of(lines.writers)
-        place = f"{repo_paths.show(lines.path)}:{lines.number}"
-        if lines.size > 1:
-            place += f" and {lines.size - 1} more"
-        quote = texts.safe(lines.text.decode(errors="replace").strip())
-        adopt = work_access.for_files(context, work, ["adopt", names[0], "--to", agent], [lines.path])
-        amend = work_access.for_files(context, work, ["commit", "--amend", "--no-edit", "--of", agent], [lines.path])
+    enclosed = [group for group in enclosed if any(map(_may_be_misjudged, group.writers))]
+    for group in enclosed[:_SHOWN]:
+        names = names_of(group.writers)
+        place = f"{repo_paths.show(group.path)}:{group.number}"
+        if group.size > 1:
+            place += f" and {group.size - 1} more"
+        quote = texts.safe(group.text.decode(errors="replace").strip())
+        adopt = work_access.for_files(context, work, ["adopt", names[0], "--to", agent], [group.path])
+        amend = work_access.for_files(context, work, ["commit", "--amend", "--no-edit", "--of", agent], [group.path])
         output.message(f"Left out between lines by {texts.safe(agent)}: {place}: {quote}")
         output.message(
             f"It counts as written by {work_access.all_called(context, names)}. "
@@ -46,6 +46,6 @@ def _may_be_misjudged(writer: Writer) -> bool:
 def document(enclosed: Sequence[EnclosedLines]) -> list[dict[str, object]]:
     """Describe the enclosed lines for the JSON output."""
     return [
-        {"path": repo_paths.to_wire(lines.path), "line": lines.number, "writers": names_of(lines.writers)}
-        for lines in enclosed
+        {"path": repo_paths.to_wire(group.path), "line": group.number, "writers": names_of(group.writers)}
+        for group in enclosed
     ]

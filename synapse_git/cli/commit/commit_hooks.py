@@ -66,6 +66,8 @@ def mention_misplaced(outcome: CommitResult) -> None:
 def refusal(context: Context, outcome: CommitResult, chosen: Chosen) -> Refused:
     """Explain why the hook or Git has made no commit."""
     detail, fix = _FAILED, ""
+    # `outcome.hook` is set only if the pre-commit hook ran in the private copy. `drafts` are the files with other
+    # writers' changes, which may have made the hook fail in the checkout.
     if outcome.hook and outcome.hook.status:
         detail, fix = _failure_in_copy(outcome.hook)
     elif outcome.staged_whole:

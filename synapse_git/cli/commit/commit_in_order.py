@@ -80,6 +80,7 @@ class CommitInOrder:
             if isinstance(progress, JointResult):
                 self._let_push([progress.maker])
                 return progress
+            # The request no longer stands if the agent has got a new prompt or new changes during the wait.
             if isinstance(progress, Ready | Unjoinable) and not self._wait.stands(self._wait.request):
                 raise commit_wait_advice.outdated_request()
             match progress:
@@ -115,6 +116,7 @@ class CommitInOrder:
         if not self._wait.stands(self._wait.request):
             return False
         for partner in self.partners:
+            # `joins` lists the partners whose changes this command is including in its joint commit.
             is_granted = partner.agent in self._wait.request.joins
             if not (is_granted and self._wait.stands(partner) and self._wait.is_tested_for(partner, head, plan)):
                 return False
@@ -168,6 +170,7 @@ class CommitInOrder:
             except Refused:  # a hub of an earlier release lacks the route
                 break
         output.message("note: this commit cannot wait for other agents, since the hub has not taken its request")
+        # `ties` are the plan's dependencies on other writers' uncommitted changes.
         return Blocked() if self._wait.plan.ties else Ready()
 
     def _keep_waiting(self, waiting: Waiting, left_s: float) -> None:

@@ -32,6 +32,7 @@ def adopt_needed(context: Context, work: Work, request: commit_plan.CommitSpec) 
     if work_access.acting_agent(context) not in request.writers:
         return
     earlier = _earlier_sessions(context, work)
+    # `ties` are the dependencies on changes that the commit would leave out.
     if not earlier or not (plan := commit_plan.plan(work, request)).ties:
         return
     needed = prerequisites.find(work, request, plan)
@@ -115,6 +116,7 @@ def _adopt(context: Context, work: Work, name: str, pathspecs: Sequence[str]) ->
         "root": os_paths.to_wire(work.tree.root),
         "writer": name,
         "agent": work_access.acting_agent(context),
+        # The lines go to the agent that asks.
         "to": "",
         "paths": repo_paths.paths_to_wire(pathspecs),
     }

@@ -20,7 +20,8 @@ def notes(objects: GitObjects, commit: str, parts: Sequence[Part]) -> Iterator[s
     changes_in = defaultdict[str, dict[str, str]](dict)
     for part in parts:
         path = part.file.path
-        # Only added ("A") and deleted ("D") files matter.
+        # Only added ("A") and deleted ("D") files matter. An added file has no `base` (its entry in HEAD), and a
+        # deleted file has no mode.
         if numbered_files.is_numbered(path) and not (part.file.base and part.blob.mode):
             changes_in[posixpath.dirname(path)][path] = "A" if part.blob.mode else "D"
     for directory, changes in changes_in.items():

@@ -26,6 +26,8 @@ def agreed(context: Context, work: Work, writers: Sequence[str], pathspecs: Sequ
         if work_access.may_act_for(context, work, writer):
             continue
         paths = {file.path for file in work.files(pathspecs) if any(map(written_by(writer), file.owners))}
+        # `Degree.KEEP` is the level of approval for commands that keep the work, such as a commit. Approval to edit or
+        # discard the work covers that too.
         if paths and approved_work.is_approved(context.hub, call, writer, Degree.KEEP, work.tree.root, paths):
             partners.append(writer)
         elif not paths:

@@ -5,6 +5,13 @@ dependencies. The advice depends on who runs the command, and on whether Ben is 
 
 A "writer" is an agent or the user. A "turn" is an agent's work on one prompt, and a `TurnWork` means that only some
 turns are to be committed.
+
+These values of a dependency's ``reason`` affect the advice:
+
+- ``name``: a suspected problem with a name, such as using one that only a left-out change defines.
+- ``outdated``: a left-out change has rewritten a line that would be committed.
+- ``superseded``: a later change has rewritten what a chosen turn wrote.
+- ``unparsed``: the changes are adjacent in a file that could not be parsed.
 """
 
 from __future__ import annotations
@@ -44,7 +51,7 @@ def refusal(context: Context, work: Work, request: CommitSpec, plan: Plan, call:
     if isinstance(work, TurnWork):
         fix = _for_turns(context, work, request, plan, call)
     elif all(work_access.may_act_for(context, work, name) for name in names_of(plan.others)):
-        fix = _for_owner(context, work, request, plan, call)
+        fix = _for_permitted_caller(context, work, request, plan, call)
     else:
         fix = f"{adoption(context, work, plan)} {_for_agent(context, work, request, plan, call)}".lstrip()
     if all(dependency.reason == "name" for dependency in plan.ties):
@@ -88,6 +95,7 @@ def adoption(context: Context, work: Work, plan: Plan) -> str:
 
     That applies to lines whose writer is uncertain, such as ``ana or ben``.
     """
+    # A "doubtful" change is one that may be the user's.
     tied_to = names_of(writer for writer in plan.others if not writer.is_doubtful)
     for name, paths in work.uncertain([work_access.acting_agent(context)]).items():
         if name in tied_to:
@@ -153,6 +161,7 @@ def _undo_of_later(work: Work, request: CommitSpec) -> Sequence[str]:
     from synapse_git.changes.undo import planning as undo_plan
     from synapse_git.changes.undo import request as undo_request  # slow to load
 
+    # The turn number 0 stands for all of the writer's changes.
     numbers = list(work.numbers) if isinstance(work, TurnWork) else [0]
     if len(request.writers) > 1 or len(numbers) > 1:
         return []
@@ -183,7 +192,7 @@ def _for_turns(context: Context, work: Work, request: CommitSpec, plan: Plan, ca
     return f"Add {options} to commit them together"
 
 
-def _for_owner(context: Context, work: Work, request: CommitSpec, plan: Plan, call: CommitCall) -> str:
+def _for_permitted_caller(context: Context, work: Work, request: CommitSpec, plan: Plan, call: CommitCall) -> str:
     """Return the advice for a caller who may commit the other writers' changes too."""
     together = _together(context, work, request, plan, call, prerequisites.find(work, request, plan))
     if _can_go_first(work, plan):
@@ -238,6 +247,8 @@ def _for_working_agents(context: Context, work: Work, plan: Plan, call: CommitCa
     agent, others = work_access.acting_agent(context), names_of(plan.others)
     if not agent or will_commit(context, others) != others:
         return ""
+    # `order.needed` are the agents whose changes this agent's commit needs, and `order.first` are those of them who can
+    # commit before it. The result is None if the commit also needs changes that no agent has made.
     order = Trials(work, CommitSpec([agent])).order()
     if order is None or will_commit(context, order.needed) != order.needed:
         return ""

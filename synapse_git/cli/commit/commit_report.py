@@ -38,6 +38,7 @@ def show(
     # Some commits leave out lines on purpose, and need no warning about that: the user's own commit, a commit of chosen
     # turns, and a commit with `--no-corrections`.
     is_whole_work = YOU not in names and not call.turns and not request.without_corrections
+    # "Enclosed" lines were left out although they lie between the committed writers' lines.
     enclosed = enclosed_lines.find(plan.parts, written_by(*names)) if is_whole_work else []
     if context.json:
         document = _document(work, names, plan, outcome, call.amended)
@@ -120,6 +121,7 @@ def _report(
         notes.append(
             f"The commit includes the user's corrections and additions within this work: {output.listed(corrected)}."
         )
+    # These are the files whose "doubtful" changes, which may be the user's, were counted as the agent's.
     if work.taken_doubts:
         whose = "the user's" if work_access.acting_agent(context) else "yours"
         paths = output.listed(sorted(work.taken_doubts), most=_SHOWN)
@@ -152,6 +154,7 @@ def _on_shared_files(context: Context, work: Work, parts: Sequence[Part], chosen
         changes = "other changes" if any(path in work.corrected_paths for path in paths) else "changes"
         files, verb = output.listed(paths, most=_SHOWN), "was" if len(paths) == 1 else "were"
         notes.append(f"{files} {verb} partly committed: the {changes} by {others_in(divided)} stay uncommitted.")
+    # A file has no owners by line unless both it and HEAD's version are text.
     indivisible = [part for part in parts if not part.partial and part.file.owned.lines is None]
     if shared := [part for part in indivisible if part.file.others(chosen)]:
         files = output.listed([part.file.path for part in shared], most=_SHOWN)

@@ -165,6 +165,7 @@ def _compare(
     if run is None:
         return None
     differing = planned_tree.differences(work.tree, run.tree, planned_tree.of(work.tree, head, parts))
+    # The copy also had uncommitted changes in these submodules, which this commit does not include.
     differing += map(repo_paths.from_bytes, run.submodules)
     rewritten = set(map(repo_paths.from_bytes, run.changed))
     for lock in filter(package_managers.is_lock_file, map(repo_paths.from_bytes, run.written)):
@@ -176,6 +177,7 @@ def _compare(
 def _committed_since(work: Work, compared: _Comparison, head: str, parts: Sequence[Part]) -> list[str]:
     """Return the untested files that other commits have changed since a passing run of these changes began."""
     run = compared.run
+    # The run says nothing about this commit if it ended before any of the committed files began to differ from HEAD.
     is_of_earlier_work = all(
         part.file.path in compared.differing and run.ended_at < part.file.state.since for part in parts
     )

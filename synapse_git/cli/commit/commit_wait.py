@@ -7,6 +7,10 @@ server).
 
 Start at `CommitWait.poll`. Both `commit` and the wait command that its refusal suggests call it repeatedly. Neither
 holds a lock meanwhile.
+
+A request's ``phase`` is "committing" while `commit` itself runs. Its ``terms`` are the commit that the agent asked for.
+They have a message only if a partner may make that commit. ``joins`` lists the partners that the agent is committing
+for right now.
 """
 
 from __future__ import annotations
@@ -184,6 +188,8 @@ class CommitWait:
             and will_commit(self._context, self._waiting.agents) == self._waiting.agents
         ):
             return self._waiting
+        # `order.needed` are the agents whose changes the commit needs, and `order.first` are those of them who can
+        # commit before it. The result is None if the commit also needs changes that no agent has made.
         order = self._trials.order()
         self.request = replace(self.request, waits_for=(), joins=(), untested=())
         if order is None:
@@ -243,7 +249,8 @@ class CommitWait:
         if not untested:
             return None
         # Two agents may each find only their own test run, for example if they have different temporary directories.
-        # They would wait for each other forever, so the one with the later request gives up.
+        # They would wait for each other forever, so the one with the later request gives up. A request's `untested` has
+        # the times (`terms.at`) of the requests for which its agent has found no matching run.
         doubters = [partner for partner in untested if own.terms.at in partner.untested]
         if any(partner.terms.at < own.terms.at for partner in doubters):
             return Untestable(names)
@@ -258,6 +265,7 @@ class CommitWait:
         files = self._work.files()
         paths = [file.path for file in files if any(map(written_by(*agents), file.owners))]
         tied = [dependency.path for dependency in self.plan.ties]
+        # Choose the file that the suggested wait command names. Prefer one in which the commit depends on those agents.
         path = next(filter(paths.__contains__, tied), (paths or tied)[0])
         self.request = replace(self.request, waits_for=tuple(agents), path=repo_paths.to_wire(path))
         active = will_commit(self._context, agents)

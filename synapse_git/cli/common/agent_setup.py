@@ -16,6 +16,7 @@ def title(name: str) -> str:
 
 def is_ignored(report: Mapping[str, Any]) -> bool:
     """Return true if the agent will ignore the newly installed hooks. ``report`` is from `install.run_verb`."""
+    # "untrusted" means that the hooks only need the user to trust them in the agent's program.
     return report["state"] not in ("installed", "untrusted")
 
 

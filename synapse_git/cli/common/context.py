@@ -75,6 +75,7 @@ class Context:
         with suppress(SynapseError):
             env = self._hub_env
         name = agent_names.who(self.agent_option or None, env, here.outer.git_dir if here else "")
+        # Requests to the hub name this agent from now on, so that the responses can say whether it has unread messages.
         hub_client.Asker.agent = name
         return name
 
@@ -85,6 +86,7 @@ class Context:
         callers = agent_names.possible_callers(self.hub)
         if len(callers) < 2:
             return
+        # Have the hub tell each of these agents its own name, which it needs for --agent.
         self.command("/v2/tell_names", {"agents": sorted(callers)})
         raise output.refused(
             "",
