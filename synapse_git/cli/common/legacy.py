@@ -56,13 +56,13 @@ all_option = click.option(
 
 def unread_letters(context: Context, sender: str) -> tuple[list[dict[str, Any]], float]:
     """Return the unacknowledged messages from ``sender`` ('' for anybody), and the hub's current time."""
-    letters: list[dict[str, Any]] = []
+    messages: list[dict[str, Any]] = []
     while True:
-        since = str(letters[-1]["seq"]) if letters else ""
+        since = str(messages[-1]["seq"]) if messages else ""
         page = context.query("/v2/letters", sender=sender, since_seq=since).document
         if not page["letters"]:
-            return letters, page["now"]
-        letters += page["letters"]
+            return messages, page["now"]
+        messages += page["letters"]
 
 
 # ---- resource withdraw, hub metrics ----
@@ -121,6 +121,7 @@ def worktree_keys(worktree: Mapping[str, Any], env: Mapping[str, str]) -> dict[s
     root = repo_paths.from_wire(worktree["root"])
     guarded = worktree_setup.GUARD in worktree["layers"]
     silenced = {}
+    # `displaced` is set if another tool has displaced our Git hooks.
     if guarded or worktree["displaced"]:
         reports = [report for scope in ("checkout", "user") for report in run_verb("status", (), scope, root, env)]
         silenced = {report["name"]: report["detail"] for report in reports if report["state"] == "off"}

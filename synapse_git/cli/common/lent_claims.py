@@ -54,6 +54,7 @@ def fit_into_run(context: Context, request: ClaimRequest) -> ClaimRequest:
     for claim in lent:
         if claim["task_id"] == request.task:
             _act_as_holder(context, claim)
+            # A claim with a "process" is the run's own. Add to its paths instead of replacing them.
             return request._replace(add=request.add or "process" in claim)
     in_the_way = [claim for claim in lent if _overlaps(context, claim, request.paths)]
     if not in_the_way:
@@ -93,6 +94,7 @@ def tasks_of_run(context: Context) -> list[Claim]:
 def _can_claim_as(context: Context, holder: str, request: ClaimRequest) -> bool:
     """Return true if a new claim by ``holder`` would be lent to the caller, and not clash with the caller's claims."""
     session = agent_names.record_of(context.agent, context.hub)
+    # The new claim would have no process. Such a claim is lent only if ``holder`` is the name that a run has generated.
     if not session.may_use(holder, ""):
         return False
     for claim in hub_client.claims(context.hub, agent=context.agent, namespace=context.checkout.namespace()):
@@ -116,6 +118,7 @@ def _lent_claims(context: Context) -> list[Claim]:
 
 def _overlaps(context: Context, claim: Claim, paths: Sequence[str]) -> bool:
     """Return true if the claim covers a part of ``paths`` in this checkout. Empty ``paths`` mean everything."""
+    # A claim with an empty worktree counts in all worktrees.
     if claim["worktree"] not in ("", context.checkout.tree()):
         return False
     wanted = paths or [repo_paths.ROOT]

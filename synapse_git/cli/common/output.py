@@ -145,6 +145,7 @@ def refused(reason: str, detail: str, fix: str, conflicts: Sequence[Claim] = ())
 def paths(claim: ClaimScope, *, most: int = _NAMED) -> str:
     """Describe what a claim covers, naming at most ``most`` paths."""
     spelled = path_display.spelling(claim.get("worktree", "")).all(claim["paths"])
+    # A claim without paths covers everything. One with an empty worktree counts in all worktrees (the "shared tree").
     return listed(spelled, most=most) or ("the whole worktree" if claim["worktree"] else "the whole shared tree")
 
 

@@ -41,6 +41,7 @@ class Context(Protocol):
 def spelling(tree: str = "") -> Spelling:
     """Return the `Spelling` for the worktree with the id ``tree``. '' means the command's own worktree."""
     ctx = click.get_current_context(silent=True)
+    # `NAMES_TREE` marks claims on names rather than files. `Spelling(None)` shows paths as they are stored.
     if ctx is None or tree == NAMES_TREE:
         return Spelling(None)
     known: dict[str, Spelling] = ctx.meta.setdefault(_CACHE_KEY, {})

@@ -30,13 +30,13 @@ def wait(context: Context, store: Store, root: str) -> bool:
 
     Return false if no hub is recording them. Raises: CheckoutError, after ten minutes.
     """
-    began = time.time()
+    began_at = time.time()
     has_printed = False
-    while (ended := unrecorded_calls.pending_since(store)) and ended <= began:
-        if time.time() < ended + _SILENT_S:
+    while (ended_at := unrecorded_calls.pending_since(store)) and ended_at <= began_at:
+        if time.time() < ended_at + _SILENT_S:
             time.sleep(_POLL_S)
             continue
-        if time.time() > began + _TIMEOUT_S:
+        if time.time() > began_at + _TIMEOUT_S:
             raise CheckoutError("the hub is still recording an agent's changes. Try again, or run: synapse-git doctor")
         if not has_printed and not context.json:
             output.message("Waiting until an agent's latest changes are recorded…")
