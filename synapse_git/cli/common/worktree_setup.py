@@ -78,6 +78,7 @@ def is_guarded_in_place(here: Checkout) -> bool:
 
     if "core.hookspath" in here.settings:
         return False
+    # These are the hooks that the guard cannot work without.
     for name in hook_files.DECISIVE:
         path = f"{here.common_dir}/hooks/{name}"
         ours = hook_files.read(path)
@@ -119,6 +120,7 @@ def remember_git_config(context: Context, here: Checkout) -> None:
 
     Raises: SynapseError.
     """
+    # If SYNAPSE_HUB names a particular hub, leave that hub's configuration alone.
     if not is_persons_shell(context) or hub_process.configured(context.env):
         return
     try:

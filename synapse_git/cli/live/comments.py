@@ -100,6 +100,8 @@ class Drafts:
 
     def _recipient(self, row: Row, selected: Selected, draft: _Draft) -> Recipient | None:
         """Choose the agent that wrote the line, or else the agent under review, or else ask the user for a name."""
+        # Only an agent with hooks has a state. An "uncertain" name lists several possible writers, such as "ana or
+        # ben".
         has_hooks = bool(row.agent and row.agent.state) and not is_uncertain(row.name)
         reviewed = comment_delivery.resolve(self._context.hub, row.name) if has_hooks else None
         is_change = draft.spot.line.sign != " "
@@ -109,8 +111,8 @@ class Drafts:
         with suppress(UsageError):
             if (located := draft.comment()).line:
                 writer = comment.writer_of(there, located)
-                # An unchanged line near the change may come from a session that has long ended. The review is not about
-                # that session, so prefer the agent under review.
+                # An unchanged line near the change may come from a "forgotten" session, which has ended and no longer
+                # has its name. The review is not about that session, so prefer the agent under review.
                 return reviewed if reviewed and writer.forgotten and not is_change else writer
         if reviewed:
             return reviewed

@@ -82,6 +82,7 @@ class Dialogs:
                 raise Cancelled
             if key:
                 answer = _edited(answer, key)
+            # Keys such as j and Space scroll the panel only until the user has typed something. The arrows always do.
             if key and (key.startswith(keys.ESCAPE) or not answer.strip()):
                 scroll += self._step(key)
             # While more input is waiting, do not redraw, so that pasted text is drawn only once.

@@ -55,6 +55,7 @@ def draw(files: Sequence[PatchFile], width: int, remarks: Remarks) -> list[Scree
         name = repo_paths.show(file.path)
         drawn.append(ScreenRow(Text.assemble((name, "bold"), (notes, "dim"), "  ", counts(file.added, file.removed))))
         for at, line in enumerate(file.lines):
+            # The sign "@" marks the separator between two hunks.
             spot = None if line.sign == "@" else PatchPosition(file, at)
             drawn += [ScreenRow(text, spot) for text in _wrapped(line, file.words.get(at, ()), room)]
             for piece in chop_cells(remarks.get((file.path, line), ""), room):
@@ -71,6 +72,7 @@ def number_in(lines: Sequence[str], spot: PatchPosition) -> int:
     if spot.line.sign == "-":
         return 0
     near = spot.file.lines[max(spot.at - _NEIGHBOURS, 0) : spot.at + _NEIGHBOURS + 1]
+    # The text of each nearby line of the new file, by its distance from the wanted line.
     expected = {line.number - spot.line.number: _plain(line) for line in near if line.number}
 
     def likeness(at: int) -> tuple[int, int]:
