@@ -83,6 +83,7 @@ def log(context: Context, limit: int | None, following: bool, everywhere: bool, 
 
 def _print_documents(context: Context, limit: int | None, *, following: bool) -> None:
     """Print the output of ``log --json``: one document, or one event per line if ``following``."""
+    # The empty id means "from the start of the journal". So without a limit, `follow` yields the past events too.
     events, after = ([], "") if following and limit is None else _read_recent_events(context, limit, list)
     if following:
         for event in chain(_last(events, limit), follow(context, after)):
@@ -147,6 +148,7 @@ def _read_recent_events(
 
 
 def _newest_number(context: Context) -> int:
+    # Only the journal's sequence number in the response matters, so ask for as few claims as possible.
     return int(context.query("/v2/claims", limit="1").document["seq"])
 
 

@@ -1,6 +1,7 @@
-"""Describe each event in the hub's journal as one line of text for ``log``.
+"""Describe each event in the journal of the hub (the background server) as one line of text for ``log``.
 
-Start at `in_words`. The table `WORDS` at the end has the formatting function for each kind of event.
+Start at `in_words`. The table `WORDS` at the end has the formatting function for each kind of event. The events' keys
+are documented in the hub's ``core/events.py``. A claim's "task" is the name under which it is held.
 """
 
 from __future__ import annotations
@@ -40,6 +41,7 @@ def _with_reader_names(event: Event, reader: Reader) -> Event:
     """Return a copy of the event in which the user is called "you", or "the user" if the reader is an agent."""
 
     def renamed(item: Event) -> dict[str, Any]:
+        # The empty name stands for the user.
         return {**item, **{key: reader.name("") for key in _NAME_KEYS if item.get(key) == reader.person}}
 
     addressed = renamed(event)
@@ -70,9 +72,9 @@ def date(instant: float) -> str:
 
 def _granted(event: Event) -> str:
     claim = event["claim"]
-    did = {"renewed": "renewed", "taken_over": "took over", "inherited": "resumed"}.get(event["cause"], "claimed")
+    verb = {"renewed": "renewed", "taken_over": "took over", "inherited": "resumed"}.get(event["cause"], "claimed")
     about = f"{texts.task(claim['task_id'])}, epoch {claim['epoch']}"
-    return f"{claim['owner']} {did} {output.paths(claim)} ({about}){_note_suffix(claim)}"
+    return f"{claim['owner']} {verb} {output.paths(claim)} ({about}){_note_suffix(claim)}"
 
 
 def _note_suffix(item: Event) -> str:
@@ -94,6 +96,7 @@ def _revoked(event: Event) -> str:
 
 
 def _claim_denied(event: Event) -> str:
+    # A command that queues for a name, as `land` does, is also recorded as a refused claim. Call that a wait.
     if not refusals.is_wait(event.get("worktree", ""), event.get("task_id", "")):
         return f"{_agent_was(event)} refused {_event_files(event)} ({event['reason']}){_held_by_suffix(event)}"
     if event["paths"] == [LANDING_QUEUE]:
@@ -107,6 +110,7 @@ def wait(denial: Event, reader: Reader, *, is_over: bool) -> str:
     verb = "wait" if event["agent"] == "you" else "waits"
     if is_over:
         verb = "waited"
+    # LEASE_LIVE means that somebody else holds the task itself, and not just some of its files.
     if event["reason"] == "LEASE_LIVE":
         return f"{event['agent']} {verb} for {texts.task(event['task_id'])}, held by {event['holders'][0]['owner']}"
     return f"{event['agent']} {verb} for {_event_files(event)}{_held_by_suffix(event)}"
@@ -125,6 +129,7 @@ def run_ended(release: Event, claim: Claim) -> str:
 
 
 def _guard_denied(event: Event) -> str:
+    # With `moved` or `warned`, nothing was refused: the files had already changed, or the push went ahead.
     if event.get("moved"):
         mover = event["agent"] or "somebody"
         return f"{mover} moved {_event_files(event)} to other commits{_held_by_suffix(event)}"
@@ -140,11 +145,13 @@ def _guard_denied(event: Event) -> str:
 def _overridden(event: Event) -> str:
     if event["action"] == "allowed":
         return f'{event["agent"]} was allowed by {event["person"]}: "{texts.safe(event["reason_text"], most=None)}"'
+    # `spooled_at` is the time of the change, if no hub was reachable then and the record was sent later.
     when = f" at {date(event['spooled_at'])}" if event.get("spooled_at") else ""
     files_suffix = f" on {_event_files(event)}" if event["paths"] else ""
     total = event.get("changed_total", 0)
     total_suffix = f", in a change of {total} paths" if total > event["paths_total"] else ""
     details = f"{when}{files_suffix}{_held_by_suffix(event)}{total_suffix}"
+    # The change has such a cause if it was let through without a check, rather than despite a refusal.
     if cause := unchecked_changes.cause(event["reason_text"]):
         return f"{event['agent']} made an unchecked change ({event['action']}){details}: {cause}"
     why = texts.safe(event["reason_text"])
@@ -152,6 +159,7 @@ def _overridden(event: Event) -> str:
 
 
 def _sent(event: Event) -> str:
+    # The prefix `LANDING` marks a message that `land` has sent.
     if event["sender"] == HUB_AGENT or (event.get("client_msg_id") or "").startswith(LANDING):
         return ""  # the event that this message reports has its own line
     return f'{event["sender"]} to {event["to"] or "everyone"}: "{texts.first_line(event["body"])}"'
@@ -195,6 +203,7 @@ def _registered(event: Event) -> str:
     root = repo_paths.show(repo_paths.from_wire(event["root"]))
     if event.get("gone"):
         return f"worktree {root} is gone"
+    # `layers` are the checks that are installed in the worktree, such as our Git hooks.
     if not event["layers"]:
         return f"worktree {root} has no hooks"
     return f"worktree {root} is checked by {', '.join(event['layers'])}"

@@ -93,6 +93,7 @@ class Narrator:
             return self._ended(event)
         if is_unnamed and event["kind"] in ("lease_extended", "task_updated", "checkpoint_saved"):
             return None
+        # Always report a worktree that exists and has no checks (`layers`). Report the others only if verbose.
         if event["kind"] == "worktree_registered" and (event["layers"] or event.get("gone")) and not self._verbose:
             return None
         text = self._follow_run(event) or lines.in_words(event, self._reader)
@@ -100,6 +101,7 @@ class Narrator:
             return self._denied(event, LogLine(event["at"], text))
         if text and event["kind"] == "guard_denial":
             return self._refused(event, LogLine(event["at"], text))
+        # Only the user's approval of a tool call has `call_s`, which is how many seconds that call took.
         if text and event.get("call_s"):
             return LogLine(event["at"], text, approves_from=event["at"] - event["call_s"])
         return LogLine(event["at"], text) if text else None
@@ -120,8 +122,10 @@ class Narrator:
 
         The journal records the start of each wait as a refusal too.
         """
+        # If `is_wait` is true, the command is queueing for a name, and the line already describes a wait.
         if event.get("waits") and not refusals.is_wait(event["worktree"], event["task_id"]):
             waits = {(event["agent"], event["task_id"], holder["owner"]) for holder in event["holders"]}
+            # An event that is reported as it happens (not `amends`) has only just begun to wait.
             is_over = self.amends and waits.isdisjoint(self._waiting)
             line.text = lines.wait(event, self._reader, is_over=is_over)
         return self._refused(event, line)
@@ -185,10 +189,10 @@ class Narrator:
                 return None
             earlier_line.times -= 1
         # If a recent line has the same text, count this refusal there.
-        first = self._refusal_lines.get(line.text)
-        if self.amends and first and first.times and line.at < first.at + _FOLD_S:
-            first.times += 1
-            self._last_refusals[agent] = event, first
+        same_line = self._refusal_lines.get(line.text)
+        if self.amends and same_line and same_line.times and line.at < same_line.at + _FOLD_S:
+            same_line.times += 1
+            self._last_refusals[agent] = event, same_line
             return None
         self._last_refusals[agent] = event, line
         if self.amends:

@@ -46,6 +46,7 @@ def _print_watcher_state(context: Context, here: Checkout) -> None:
 
 def _watcher_state(context: Context, here: Checkout) -> tuple[str, str]:
     """Return the state of the hub's file watcher (``live``, ``degraded`` or ``off``), and the reason for it."""
+    # `tree` is the worktree's id. It is '' until the worktree has been given one.
     if not here.installed() or not here.tree():
         return "off", "the hub watches only where the hooks are installed: synapse-git install"
     deadline = time.monotonic() + _START_S

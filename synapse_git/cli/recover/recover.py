@@ -171,14 +171,14 @@ def _bring_back(context: Context, request: _Request) -> recover_report.Restorati
         if recovered and changes_files:
             histories.record_changes()
             _record_activity(context, places, recovered)
-        deleted, left = [], []
+        deleted, not_restored = [], []
         if not at and not request.undo:
             deleted = [(place, _still_deleted(place, recovered)) for place in places]
         if at and changes_files:
-            left = _changed_but_not_restored(places, at, recovered)
+            not_restored = _changed_but_not_restored(places, at, recovered)
     failed = [failure for outcome in outcomes for failure in outcome.failed]
-    earlier = sum(outcome.earlier for outcome in outcomes)
-    return recover_report.Restoration(recovered, failed, unopened + refused, earlier, deleted, left)
+    older_loss_count = sum(outcome.earlier for outcome in outcomes)
+    return recover_report.Restoration(recovered, failed, unopened + refused, older_loss_count, deleted, not_restored)
 
 
 def _open_places(histories: OpenHistories, paths: Sequence[str]) -> tuple[list[Opened], list[str]]:
@@ -244,14 +244,14 @@ def _came_with_database(place: Opened, outcomes: Sequence[RecoverResult]) -> boo
     return any((sidecar.root, sidecar.path) == (place.root, place.path) for sidecar in sidecars)
 
 
-def _reverse_undo(places: Sequence[Opened], undo: str, progress: Progress, way: RecoverMode) -> RecoverResult:
+def _reverse_undo(places: Sequence[Opened], undo: str, progress: Progress, mode: RecoverMode) -> RecoverResult:
     """Restore what the undo with the ID ``undo`` removed from ``places``, which are all in one worktree.
 
     Raises: CheckoutError.
     """
     root, paths = places[0].root, [place.path for place in places]
     try:
-        return _archive(places[0]).reverse_undo(root, paths, undo, progress, way)
+        return _archive(places[0]).reverse_undo(root, paths, undo, progress, mode)
     except UndoneAgain as error:
         reverse_later_undo = f"synapse-git recover {recover_report.typed_path(root)} --undo {texts.shell(error.undo)}"
         raise CheckoutError(
@@ -261,6 +261,7 @@ def _reverse_undo(places: Sequence[Opened], undo: str, progress: Progress, way: 
 
 
 def _record_activity(context: Context, places: Sequence[Opened], recovered: Sequence[Recovered]) -> None:
+    # The empty name stands for the user.
     actor = agent_names.who(None, context.env) if agent_names.by_agent(context.env) else ""
     for root, place in {place.root: place for place in places}.items():
         if paths := {one.version.path for one in recovered if one.root == root}:
@@ -294,7 +295,9 @@ def _forget(context: Context, paths: Sequence[str]) -> None:
             archive = _archive(opened)
             forgotten = upkeep.forget(archive.store, opened.path)
             count += forgotten.files
+            # `twins` are other paths whose saved copies have the same content.
             duplicates = {path for path in (*duplicates, *forgotten.twins) if not repo_paths.covers(opened.path, path)}
+            # "Earlier" means saved by an earlier release, outside of the edit history.
             if archive.has_earlier(opened.path):
                 notes.add(_earlier_copies_note(archive.common_dir))
     lines = [f"The copies of {count} file{'s' * (count != 1)} are erased." if count else "No saved copies found."]

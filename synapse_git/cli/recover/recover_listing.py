@@ -79,6 +79,7 @@ def _replaced_lines(opened: Opened, reader: Reader) -> Section:
     lines = [f"Agents' edits replaced {reader.whose(YOU)} uncommitted lines, newest first:"]
     documents = []
     for version in versions:
+        # `copy` describes the user's version, and `left` describes the file right after the agent's edit.
         documents.append(document_of(version) | {"command": command_for_copy(version.full, version.copy, version.left)})
     for version in versions[:_SHOWN_REPLACED]:
         lines.append(f"  {_both_times(version)}  {repo_paths.show(version.path)}{fate_and_place(opened.root, version)}")
@@ -195,12 +196,14 @@ def versions_at(opened: Opened) -> list[Version]:
 def _rows(versions: Sequence[Version], root: str, *, lost: bool) -> list[str]:
     rows = []
     for version in versions[:_SHOWN]:
+        # A gitlink is a nested repository. The mode 0 means that there was no file.
         if version.copy.mode == GITLINK:
             size = "repo"
         else:
             size = texts.size(version.copy.size) if version.copy.mode else "deletion"
         if not version.is_kept:
             state = "  (no copy)"
+        # The saved content is older than this version.
         elif version.copy.outdated:
             state = "  (an earlier copy)"
         else:
@@ -238,5 +241,6 @@ def document_of(version: Version) -> dict[str, Any]:
         "kept": version.is_kept,
         "by": version.writer,
         "owners": version.owners,
+        # `victims` are those who lost uncommitted changes when this version was replaced.
         "loss": bool(version.stored and version.stored.entry.victims),
     }

@@ -127,6 +127,7 @@ def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[s
             if file.has_earlier:
                 yield "  the file lost other work before. To write that version too, keep this copy and run this again"
             continue
+        # The mode 0 means that the restored version is the file's absence.
         outcome = f"is back as it was at {_saved_at(version)}" if version.copy.mode else "is deleted again"
         if file.is_merged:
             outcome = "has its lost lines back, and keeps the later changes"
@@ -134,11 +135,13 @@ def _recovered_lines(recovered: Sequence[Recovered], earlier: int) -> Iterator[s
         yield from _rename_notes(file)
         if file.has_earlier:
             yield "  the file lost other work before. To bring that back too, run this again"
+        # Sidecars are the files that belong to an SQLite database, such as `a.db-wal`.
         for sidecar in file.sidecars:
             if sidecar.copy.size:
                 yield f"  with {repo_paths.show(sidecar.path)}"
         if version.copy.outdated:
             yield "  it changed after that, but no later copy was kept"
+        # `kept_at` is the time of the backup that this recovery has made, or 0.
         if file.kept_at:
             restore = f"synapse-git recover {typed_path(version.full)} --at {moment(file.kept_at)}"
             yield f"  the replaced version is saved: {restore}"
@@ -159,6 +162,7 @@ def _rename_notes(file: Recovered) -> Iterator[str]:
     for path in file.similar:
         if not os.path.lexists(file.version._replace(path=path).full):
             continue
+        # `base` is set if HEAD had the file before the loss.
         if file.version.base:
             yield f"  {repo_paths.show(path)} is new and looks like it. If it was renamed, move the lines there"
         else:

@@ -30,8 +30,11 @@ def check_write(context: Context, store: Store, version: Version) -> None:
         return
     agent = agent_names.who(None, context.hub)
     view = Viewpoint(HubActors(context.hub), agent)
+    # This request is never run. It only selects the writers whose lines the undo removed.
     undone = UndoRequest(version.stored.entry.undone_writer)
     for writer in filter(undone.selects, state.ownership.owners):
+        # The successor is the agent that has received the writer's lines, or ''. The caller may remove them if it is
+        # that agent, its session or its subagent (`related`), or if it may commit and undo for that agent.
         successor = view.successor(writer)
         if successor and not agent_names.related(successor, agent) and not view.may_act_for(successor, version.root):
             raise CheckoutError(

@@ -79,9 +79,11 @@ def _decide(context: Context, call: PendingCall, waiting: Sequence[PendingCall],
             context.answer(_document(None, waiting), "Not allowed.")
             return EXIT_REFUSED
     pending_calls.allow(context.hub, call)
-    allowed = f"Allowed once. Tell {texts.safe(call.agent)} to repeat it within ten minutes."
+    confirmation_text = f"Allowed once. Tell {texts.safe(call.agent)} to repeat it within ten minutes."
     others = [other for other in waiting if other is not call]
-    context.answer(_document(call, others), allowed if asks else f"{_describe_call(call)}\n{allowed}")
+    context.answer(
+        _document(call, others), confirmation_text if asks else f"{_describe_call(call)}\n{confirmation_text}"
+    )
     return 0
 
 

@@ -55,10 +55,12 @@ def find(context: Context, typed: str, to: str | None) -> CommentPlace:
     if os.path.isabs(path) or path.startswith(("./", "../")) or not context.checkout_if_any:
         return literal
     others = [CommentPlace(full, first, last) for full in _in_worktrees(context, path) if full != literal.full]
+    # The user may have given a path from the worktree's root, or with a diff's prefix. Use that file in this worktree.
     if not os.path.lexists(literal.full):
         here = os.path.realpath(context.checkout.root)
         literal = next((place for place in others if _root(context, place) == here), literal)
         others = [place for place in others if place != literal]
+    # Without an edit history, nothing tells where an agent has written.
     if not others or not location.exists(location.folder(context.hub, context.checkout.outer.common_dir)):
         return literal
 

@@ -85,6 +85,7 @@ def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: S
     command_line = CommandLine(["diff", *writers], paths, context.directory_option)
     work = work_access.where_lines_are(context, work, writers, command_line)
     pathspecs = work_access.pathspecs(context, work, paths)
+    # Count the lines that have passed to another agent, as in a takeover, as that agent's.
     apply_viewpoint(context, work, writers, pathspecs)
     changed = work.files(pathspecs)
     files = _files_of(context, work, changed, writer) if writer else changed
@@ -147,6 +148,7 @@ def _mention_left_out(
         work_access.mention_uncertain(context, work, [writer], pathspecs)
     if touch_ups := writer_notes.touch_ups(context, changed, [writer]):
         output.message(f"Left out: {touch_ups}.")
+    # Dependencies need checking only if some other writer has changes too.
     if any(file.others(written_by(writer)) for file in work.files()):
         _mention_dependencies(context, work, writer, pathspecs)
 
@@ -155,6 +157,7 @@ def _mention_dependencies(context: Context, work: Work, writer: str, pathspecs: 
     """Print a note if the user has corrected the writer's lines, or if the diff depends on other writers' changes."""
     from synapse_git.changes.commit import planning as commit_plan  # slow to load
 
+    # If an agent runs the command, count the user's edits of the writer's lines ("corrections") as the writer's.
     work_access.take_corrections(context, work, [writer])
     dependencies = commit_plan.missing(work, [writer], pathspecs)
     if corrected := sorted(path for path in work.corrected_paths if matches(path, pathspecs)):
@@ -184,6 +187,7 @@ def _render_diff(
         if not stat:
             heading += f": {summary(patches.counts(work, files, written_by(name), after=names[:position]))}"
         heading = f"\x1b[1;33m{heading}\x1b[m" if color else heading
+        # With `after`, a file that an earlier writer's patch has created is not created again.
         section = patches.patch(work, files, written_by(name), options, after=names[:position])
         sections.append(f"{heading}\n".encode() + section if headings else section)
     return b"\n".join(sections)
@@ -202,6 +206,7 @@ def _document(work: Work, files: Sequence[FileWork], name: str, *, stat: bool) -
         rows.append(
             {
                 "path": repo_paths.to_wire(file.path),
+                # `mode` is 0 if the file is deleted, and `base` is empty if HEAD lacks the file.
                 "status": "deleted" if not file.mode else "modified" if file.base else "added",
                 "added": added,
                 "removed": removed,
