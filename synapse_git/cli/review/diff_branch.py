@@ -24,6 +24,7 @@ def show_branch(context: Context, work: Work, name: str | None, paths: Sequence[
     If ``name`` is None, show the branch of the current worktree.
     """
     comparison = _comparison(context, work, name)
+    # `base` is the branch's last merged commit, or ''. `branch.root` is '' if the branch has no worktree.
     branch, main, base = comparison
     root = os.path.realpath(branch.root) if branch.root else work.tree.root
     if whereabouts.is_worktree_of(work.tree.common_dir, root):
@@ -35,7 +36,9 @@ def show_branch(context: Context, work: Work, name: str | None, paths: Sequence[
     def stats(selects: Callable[[str], bool]) -> list[patches.FileStat]:
         return [file for listing in patches.parsed_stats(make_patch(patches.TO_COUNT, selects)) for file in listing]
 
+    # An exclusion such as `:!a.py` is applied to this list of all changed files.
     changed = [file.path for file in stats(lambda _: True)] if paths else []
+    # This filter also rejects the files that this process may not read, and collects them in `unreadable`.
     wanted = work_access.WantedFiles(context, work, work_access.pathspecs(context, work, paths, among=changed))
 
     def is_wanted(path: str) -> bool:

@@ -41,6 +41,7 @@ def show_new(context: Context, work: Work, agent: str | None, paths: Sequence[st
     changed = sorted({path for unseen_turn in unseen for path in unseen_turn.paths})
     pathspecs = work_access.pathspecs(context, work, paths, among=changed) if changed else []
     wanted = work_access.WantedFiles(context, work, pathspecs)
+    # `show_task` is the setting that allows showing prompts and answers.
     show_task = guard_settings.read(context.checkout).policy.show_task
     with closing(TurnReview(work.store, work.tree)) as review:
         turns = _with_changes(review, unseen, wanted, agent, counted=context.json)
@@ -82,7 +83,11 @@ def _with_changes(
     *,
     counted: bool,
 ) -> list[_NewTurn]:
-    """Summarise the turns, and return those that changed a file which ``wanted`` selects."""
+    """Summarise the turns, and return those that changed a file which ``wanted`` selects.
+
+    If ``counted`` is true, the summaries include each file's line counts.
+    """
+    # Files that are marked assume-unchanged or skip-worktree are hidden, since they may hold a local secret.
     not_hidden = turn_review.not_hidden()
 
     def is_shown(root: str, path: str) -> bool:

@@ -56,6 +56,7 @@ def _show_turn(
     entries = turn_review.entries_of(work.store, agent, turn.start, turn.end)
     changed = sorted({stored.path for stored in entries})
     wanted = work_access.WantedFiles(context, work, work_access.pathspecs(context, work, paths, among=changed))
+    # Files that are marked assume-unchanged or skip-worktree are hidden, since they may hold a local secret.
     not_hidden = turn_review.not_hidden()
     others = in_other_repositories(work, agent, turn.number, stat=stat)
     with closing(TurnReview(work.store, work.tree)) as review:
@@ -85,6 +86,7 @@ def in_other_repositories(work: Work, agent: str, number: int, *, stat: bool) ->
 
 def text(work: Work, review: TurnReview, summary: TurnSummary, options: Sequence[str]) -> bytes:
     """Return the turn's patch. If the turn changed several checkouts, each gets a heading."""
+    # `sides` has the old and new file versions for each patch. A part without any has nothing to show.
     parts = [part for part in summary.parts if part.sides]
     if len(parts) == 1:
         return review.patch(parts[0], options)
@@ -110,6 +112,8 @@ def _explain(context: Context, work: Work, agent: str, summary: TurnSummary, *, 
 
 def mention_left_out(context: Context, agent: str, summary: TurnSummary) -> None:
     """Say which of the turn's changes its patch does not show, and why."""
+    # `uncertain` has the files that somebody else may have changed. `doubts` maps those that the user may have changed
+    # to the reason for that doubt.
     for part in summary.parts:
         for paths, why in (
             (part.not_kept, "the history has no copy, or it is too large"),

@@ -66,6 +66,7 @@ def parse_for_turns(
         entries += turn_review.entries_of(work.store, agent, recorded[0].start, math.inf)
     entries.sort(key=lambda stored: stored.id)
     changed = sorted({stored.path for stored in entries})
+    # Try each operand both as a literal path and without its line numbers.
     names = list(operands)
     for operand in operands:
         names += [path for path, lines in turn_names.split_place(operand) if _LINES.fullmatch(lines)]

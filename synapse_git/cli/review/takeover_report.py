@@ -76,6 +76,8 @@ def _show_unfinished(context: Context, name: str, answer: Mapping[str, Any]) -> 
 
 
 def _show_checkpoint(task: Claim) -> None:
+    # `unconfirmed_by` names the hub that grants the team's claims, if it has not answered yet. The checkpoint is then
+    # unknown.
     if owner := task.get("unconfirmed_by"):
         show = f"synapse-git checkpoint --show -t {texts.shell(task['task_id'])}"
         output.result(f"  It may have a checkpoint. Read it when {texts.safe(owner)} can be reached again: {show}")

@@ -229,7 +229,10 @@ def _rows(work: Work, summaries: Sequence[TurnSummary], agent: str | None) -> li
         name = agent or turn.agent
         commits, actions = [], []
         for commit, maker in commit_makers.items():
+            # `originals` are the commits that a commit has copied. It includes the commit itself, unless that was only
+            # rebased.
             is_only_rebased = bool(maker.originals) and commit not in maker.originals
+            # `is_called` accepts a subagent of `name` too.
             if turn.start <= maker.at < turn.end and is_called(maker.agent, name) and not is_only_rebased:
                 commits.append(commit)
         for event in activities:
@@ -260,6 +263,7 @@ def _print_listing(context: Context, listing: _Listing, *, show_prompts: bool) -
         output.result("* The history may have dropped some of this turn's changes.")
     if last := next((summary.turn for summary in reversed(summaries) if summary.files), None):
         shown_agent = listing.agent or last.agent
+        # The suggested command needs no name if there is only one agent.
         name = [] if listing.all_agents == [shown_agent] else [shown_agent]
         output.message(f"To see one: {CommandLine(['diff', *name, str(last.number)], (), context.directory_option)}")
 
@@ -308,6 +312,7 @@ def _what_it_did(row: _TurnRow, reader: Reader) -> str:
 def _files(summary: TurnSummary, reader: Reader) -> str:
     """List as many of the turn's files as fit into the column. Return '' if the turn changed no file."""
     doubt_notes: dict[str, str] = {}
+    # A part is what the turn changed in one checkout.
     for part in summary.parts:
         doubt_notes |= dict.fromkeys(part.uncertain, "may be another agent's")
         doubt_notes |= dict.fromkeys(part.doubts, "may be yours" if reader.name(YOU) == YOU else "may be the user's")
@@ -315,6 +320,7 @@ def _files(summary: TurnSummary, reader: Reader) -> str:
     for file in summary.files:
         name = repo_paths.show(file.path)
         names.append(f"{name} (some {doubt_notes[file.path]})" if file.path in doubt_notes else name)
+    # Add the files that are in no patch: those without a copy, ignored ones, and those with only uncertain changes.
     for part in summary.parts:
         names += map(repo_paths.show, part.not_kept)
         names += (f"{repo_paths.show(path)} (ignored)" for path in part.ignored)

@@ -120,6 +120,7 @@ def gather(context: Context, scope: StatusScope, *, all_hosts: bool, verbose: bo
     claims = _claims_in(context, scope)
     listed = _worktrees_in(context, scope, reply, claims, verbose=verbose)
     claims = _without_deleted_worktrees(claims, listed)
+    # A claim that has no worktree of its own counts for its `origin`, the worktree in which it was requested.
     claimed = {scope.tree, *(claim.get("origin", claim["worktree"]) for claim in claims)}
     shown = _worktrees_to_show(scope, listed, claimed)
 
@@ -233,6 +234,7 @@ def _with_real_spelling(wait: RunningWait) -> RunningWait:
 
 def _missing_copies(listed: Sequence[Listed]) -> set[str]:
     """Return a warning for each distinct reason why a worktree's files are not being backed up."""
+    # `watch.copies` is that reason, or '' if copies are being made.
     reasons = {item.watch.copies for item in listed if not item.gone}
     return {f"lost work cannot be recovered: {why}" for why in reasons if why}
 
@@ -274,6 +276,7 @@ def _rows(
             agents=worktree_rows.agents_by_urgency(agents),
             conflicts=status_conflicts.local(conflicts, worktrees),
         )
+        # A conflict has either `files` that Git cannot merge, or `breaks`: a clean merge that gives broken code.
         conflicting_names = [conflict_items.other_side_name(conflict) for conflict in conflicts if conflict.files]
         breaks = any(conflict.breaks for conflict in conflicts)
         has_losses = any(item.kind is Kind.LOSS and item.root == worktree.root for item in items)

@@ -42,6 +42,7 @@ class Warnings(NamedTuple):
 def find(context: Context, here: Checkout | None) -> Warnings:
     """Return the warnings for the repository of ``here``, or for the whole machine if ``here`` is None."""
     env, seen = context.hub, marks.SEEN.read(context.hub)
+    # The user may have dismissed the warnings for the whole machine (''), or for this repository.
     seen_at = max(seen.get(marks.key_of_warnings(where), 0.0) for where in ("", here.outer.common_dir if here else ""))
     warnings = Warnings([], [], seen_at)
     _add_teams(warnings, context, here)
@@ -112,6 +113,7 @@ def _add_history(warnings: Warnings, here: Checkout, env: Mapping[str, str], rea
         with closing(Store(folder)) as store:
             lost = backlog.unseen_losses(env, store)
             worktrees = store.worktrees()
+            # "Pending" files are those whose current content has no copy in the history.
             pending = [store.files(one.id, FileSet.PENDING_NOT_IGNORED) for one in store.worktrees_with_files()]
     except HistoryError as error:
         warnings.other.append(str(error))
