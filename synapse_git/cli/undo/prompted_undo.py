@@ -21,6 +21,7 @@ from synapse_git.cli.undo.undo_report import UndoReport
 def require_no_question(call: UndoCall, request: UndoRequest) -> None:
     """Raise Declined, with the reason and a command to run, if this undo would ask or be refused on a terminal."""
     plan = call.plan(request)
+    # A plan is the result of a dry run. It is complete if it was not refused, and leaves no committed change.
     if not ways_on.is_complete(plan):
         report = UndoReport(call.context, call.work, request, plan)
         advice = UndoAdvice(call.context, call.work, request)
@@ -30,6 +31,7 @@ def require_no_question(call: UndoCall, request: UndoRequest) -> None:
 
 def misses_a_question(context: Context, request: UndoRequest) -> bool:
     """Return true if the user runs this undo after ``!`` in an agent, with no option that decides on guessed files."""
+    # `actor` is set if an agent, and not the user, runs the command.
     if request.actor or request.dry_run or request.force or request.with_doubtful or context.json:
         return False
     return bool(work_access.meant_session(context))
@@ -44,6 +46,7 @@ def require_no_guess(call: UndoCall, request: UndoRequest, plan: UndoResult) -> 
     advice = UndoAdvice(call.context, call.work, request)
     command = advice.command(request).adding("--with-guessed")
     lines = [_heading(report), reasons.about_guesses(guessed, request.writer), f"To undo all of it: {command}"]
+    # Check with a dry run whether the rest can be undone without the guessed files.
     if ways_on.keeping_guesses(request, call.plan) is not None:
         lines.insert(-1, "To keep these files and undo the rest, run the command below in a terminal, and type k.")
     elif report.turns:

@@ -142,6 +142,7 @@ def _reverse(
         output.message("\n".join(_refusal(context, work, undo, redone, typed)))
     else:
         subject = redo_choice.subject(context, work, undo)
+        # An undo of single hunks has `touched_turns` but no `turns`. Its subject already begins with "a part of".
         is_part_already = undo.touched_turns and not undo.turns
         other_undo = _other_undo_of_same_turns(choice.others, undo)
         skips_some_files = pathspecs and len(redone.paths) < len(undo.paths)
@@ -174,6 +175,7 @@ def _request_to_repeat(call: UndoCall, undo: StandingUndo, pathspecs: Sequence[s
             )
     paths = [glob.escape(path) for path in undo.paths if matches(path, pathspecs)]
     request = UndoRequest(undo.writer, work_access.acting_agent(call.context), paths, turns=undo.turns)
+    # If a dry run finds committed changes in these turns, the original undo left them in place. Leave them again.
     has_left_commits = any(place.why == "committed" for place in call.plan(request).left)
     return request._replace(committed=not has_left_commits)
 
@@ -197,6 +199,7 @@ def _keep_only(
         unchanged = {path for path, copy in as_undone.items() if versions.matches(copy, call.work.tree.full(path))}
         return [path for path in paths if path not in unchanged]
     why = f"{reasons.numbered(wanted).capitalize()} cannot come back without {reasons.numbered(others)}"
+    # Only the user's own request may also undo the user's corrections of the agent's lines.
     repeated_undo = call.run(request._replace(with_corrections=not request.actor)).outcome
     if not repeated_undo.id:
         raise Declined(f"{why}. All of them are back now, and could not be undone again.")
@@ -265,6 +268,7 @@ def _refusal(context: Context, work: Work, undo: StandingUndo, redone: Redone, t
         return [f"Nothing to redo: the files have {subject} already."]
     lines = [f"Cannot redo {subject}. Nothing was changed:"]
     lines += limited([f"  {repo_paths.show(path)}: {why}" for path, why in redone.blocked])
+    # `first` is the id of a later undo that has to be reversed first.
     if redone.first:
         lines.append(f"A later undo has changed the same files. Reverse that one first: {typed.adding(redone.first)}")
         return lines
@@ -300,6 +304,8 @@ def _about_turns_in_the_way(
 def _has_edited_deleted_or_renamed_file(work: Work, undo: StandingUndo) -> bool:
     """Return true if the redo deletes or renames files, and a file that it deletes or creates has changed since."""
     before_undo = [versions.before(work.store, work.tree.root, stored) for stored in undo.entries]
+    # `copy` is the file before the undo, and `left` is the file right after it. The mode 0 means that there was no
+    # file.
     deleted = [version for version in before_undo if not version.copy.mode]
     created = [version for version in before_undo if version.left and not version.left.mode]
     return bool(deleted) and not all(version.is_as_left() for version in (*deleted, *created))

@@ -76,6 +76,8 @@ def _by_name(
         return with_id
     if not (name or operands.turns):
         return [_newest(context, work, undos, typed)]
+    # Without a name, use the agent in whose session the command runs. In the user's own terminal that is '', which
+    # matches every writer.
     writer = name or work_access.meant_session(context)
     matching = [undo for undo in undos if writer in ("", undo.writer)]
     if operands.turns:
@@ -141,6 +143,7 @@ def _is_meant_in(context: Context, session: str, undo: StandingUndo) -> bool:
     user's own changes (`undo you`), but the plain prompt `redo` does not.
     """
     if undo.writer == YOU:
+        # `prompted_in` is set only for the plain prompt.
         return not context.prompted_in
     return agent_names.related(session, undo.writer)
 
@@ -157,5 +160,6 @@ def subject(context: Context, work: Work, undo: StandingUndo) -> str:
     """Describe the changes that an undo removed, quoting the prompts of their turns."""
     if undone := [turn for turn in turns.of(work.store, undo.writer) if turn.number in undo.touched_turns]:
         quoted = reasons.all_quoted(undone, undo.writer)
+        # `turns` is empty if the undo took out only single hunks of its `touched_turns`.
         return quoted if undo.turns else f"a part of {quoted}"
     return f"changes by {work_access.label(context, undo.writer)}"

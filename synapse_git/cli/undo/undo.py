@@ -39,8 +39,9 @@ from synapse_git.cli.undo.undo_questions import Declined
 from synapse_git.cli.undo.undo_report import UndoReport
 from synapse_git.history.storage import turns
 
-# The reasons (`KeptChange.why`) for which a change stays by design. If something else was undone, such a change does
-# not make the command fail.
+# The reasons (`KeptChange.why`) for which a change stays by design: it is also by another writer ("shared"), the user
+# may have made it ("doubtful"), it is committed, or it appeared during a tool call that may not have run yet
+# ("unconfirmed"). If something else was undone, such a change does not make the command fail.
 _EXPECTED_REASONS = ("shared", "doubtful", "committed", "unconfirmed")
 
 
@@ -146,6 +147,7 @@ def _parse_arguments(
 ) -> _Arguments:
     """Parse and check the operands and options. Raises: UsageError."""
     operands = turn_access.split_operands(context, work, writer, paths, options.pop("turn_words"))
+    # `short_since` is the N of an operand `N-`. `is_short` is true if a turn was named without `--turn`.
     writer, (numbers, short_since), paths, is_short = operands
     since, is_step = options.pop("since"), options.pop("step")
     with_guessed = options.pop("with_guessed")
@@ -160,6 +162,7 @@ def _parse_arguments(
     if not (is_step or request.is_of_turns):
         if request.committed:
             raise UsageError("--committed needs --turn, --last or --since. To see the turns: synapse-git turns")
+        # Only an undo of turns can include the user's corrections, so ask for all of the writer's turns.
         if request.with_corrections:
             request = ways_on.all_turns(work, request)
     if not writer and not is_step:
@@ -181,6 +184,7 @@ def _carry_out(context: Context, work: Work, arguments: _Arguments) -> int:
     if arguments.is_step:
         step = undo_step.choose(context, work, request, arguments.paths)
         request = request._replace(writer=request.writer or request.actor or step.turn.agent, turn=step.turn.number)
+        # True if the agent only replied in its last turn, so that an earlier turn was chosen.
         passes_an_answer = undo_step.passes_an_answer(work, step)
     command_line = _command_line(context, request, arguments.paths)
     locate = _target_for_turns if request.is_of_turns else _target_for_writer
@@ -189,6 +193,8 @@ def _carry_out(context: Context, work: Work, arguments: _Arguments) -> int:
     work_access.check_outside_sandbox(context, target.work, _command_line(context, request, arguments.paths))
     call, request = UndoCall(context, target.work), target.request
     may_ask = undo_questions.may_ask(context, request)
+    # `lists_changes` is `--patch`. `prompted_in` is set if the user has sent `undo` as a prompt to an agent, where no
+    # question can be asked.
     if request.lists_changes:
         request = _with_chosen_changes(call, request, with_commits=may_ask and arguments.asks)
     elif context.prompted_in:
@@ -217,6 +223,7 @@ def _exit_status(outcome: UndoResult, arguments: _Arguments) -> int:
     has_undone = bool(ways_on.changed_paths(outcome))
     if outcome.refused or (arguments.is_step and not has_undone):
         return EXIT_REFUSED
+    # `left` has the changes that were not undone.
     has_doubts = any(place.why == "doubtful" for place in outcome.left)
     if arguments.request.last and not (has_undone or has_doubts):
         return EXIT_REFUSED
@@ -313,6 +320,7 @@ def _with_chosen_changes(call: UndoCall, request: UndoRequest, *, with_commits: 
 
     Raises: Declined, if the user chooses no change.
     """
+    # While `lists_changes` is set, the hub only returns the changes to choose from, and undoes nothing.
     listing = call.run(request).outcome
     if with_commits and any(place.why == "committed" for place in listing.left):
         output.message("This is committed. What you choose is taken out as an uncommitted change.")

@@ -72,6 +72,8 @@ class UndoAdvice(NamedTuple):
         if options.alone:
             as_dry_run = self._replace(asked=self.asked._replace(dry_run=True))
             lines.insert(0, as_dry_run._offer(options.alone))
+        # `left` has the changes that stay. These reasons mean that later changes depend on one, that another writer has
+        # a share in it, or that its lines were rewritten since.
         has_conflict = any(place.why in ("built_on", "shared", "written_again") for place in outcome.left)
         is_stuck = not options.ways and not ways_on.is_complete(outcome)
         if is_stuck or (outcome.refused and has_conflict):
@@ -91,11 +93,13 @@ class UndoAdvice(NamedTuple):
         request = request._replace(force=False, lists_changes=False, changes=())
         plan = advice._call.plan(request)
         name = reasons.quoted(turn)
+        # A plan is complete if it was not refused, and leaves no committed change.
         if ways_on.is_complete(plan):
             return [f"To undo {name}: {advice.command(request)}"] if ways_on.changed_paths(plan) else []
         if ways_on.is_too_large(plan):
             return [f"There is {name}.", *advice._replace(asked=request).after(plan)]
         for way in ways_on.find(advice.work, request, plan, advice._call.plan).ways:
+            # A first step only removes an obstacle, and does not undo this turn.
             if not way.is_first_step:
                 return [f"There is {name}. {advice._offer(way)}"]
         return [f"Later changes depend on {name}. To see what it changed: {advice._diff(request, plan)}"]

@@ -76,11 +76,15 @@ def _split(offer: Offer) -> list[Offer]:
     text_by_number = dict(enumerate((line[1:].strip() for line in offer.diff if line.startswith("+")), offer.first))
     for by_line in (False, True):
         runs: list[list[int]] = []
+        # `added` has the numbers of the new lines that replace no old line.
         for number in offer.added:
             is_adjacent = bool(runs) and runs[-1][-1] == number - 1
+            # Start a new part after a gap. After a line with text, also start one at a blank line, or at any line if
+            # `by_line`.
             if not is_adjacent or (text_by_number[number - 1] and (by_line or not text_by_number[number])):
                 runs.append([])
             runs[-1].append(number)
+        # Even a single part is a split, if it leaves out the hunk's edited lines.
         if len(runs) > 1 or len(offer.added) < len(text_by_number):
             return [part for run in runs if (part := offer.part(run[0], run[-1]))]
     return []

@@ -51,8 +51,11 @@ def about_obstacles(call: UndoCall, request: UndoRequest, *, passes_an_answer: b
     if request.lines and (chosen := _about_named_lines(call, request, plan)):
         return chosen
     report = UndoReport(call.context, call.work, request, plan)
+    # A plan is complete if it was not refused, and leaves no committed change.
     if not ways_on.is_complete(plan):
         options = ways_on.find(call.work, request, plan, call.plan)
+        # `comment` is a message that asks the agent to take the turn out by hand. `alone` is a forced undo, for when
+        # only changes on adjacent lines are in the way.
         if _way_past_obstacles(options) or options.comment or options.alone:
             return _choose_way(call, report, options)
     paths = ways_on.changed_paths(plan)
@@ -69,6 +72,7 @@ def about_your_saves(call: UndoCall, request: UndoRequest) -> UndoRequest:
     """Ask about the changes that the user may have made instead of the agent. Return the request to run."""
     plan = call.plan(request)
     request = _about_guesses(call, request, plan)
+    # `left` has the changes that would stay. A "doubtful" one may be the user's or the agent's.
     if doubtful := [place for place in plan.left if place.why == "doubtful"]:
         output.message("\n".join(UndoReport(call.context, call.work, request, plan).places(doubtful)))
         wider = request._replace(with_doubtful=True)
@@ -90,6 +94,8 @@ def _about_named_lines(call: UndoCall, request: UndoRequest, plan: UndoResult) -
     if plan.refused and not plan.changes:
         return _about_lines_of_new_file(call, request, is_committed=is_committed)
     parts = _named_parts(request, plan)
+    # There is nothing to ask if no change can be narrowed. Narrowing can only get past later changes that depend on
+    # this one ("built_on"), and past no other obstacle.
     if parts == list(plan.changes) or any(place.why != "built_on" for place in plan.left):
         return None
     # Select the changes by id. If a file is saved during the question, the hub refuses an outdated id, whereas line
@@ -152,6 +158,7 @@ def _named_parts(request: UndoRequest, plan: UndoResult) -> list[Offer]:
             if lines.path == offer.path and lines.chooses(offer):
                 parts.append(offer.part(max(lines.first, offer.first), min(lines.last, offer.last)))
         smaller = [part for part in parts if part and part.lines != offer.lines]
+        # Narrow the change only if each requested range in it gives a smaller part.
         if smaller and smaller == parts:
             result += smaller
         else:
@@ -274,6 +281,7 @@ def _about_guesses(call: UndoCall, request: UndoRequest, plan: UndoResult) -> Un
         advice = UndoAdvice(call.context, call.work, request).for_previous_turn(report.turns[0])
         raise Declined("\n".join([str(declined), *advice])) from None
     _check_unchanged(call, request, plan)
+    # `only_sure` keeps the guessed changes.
     return request._replace(only_sure=not takes_all)
 
 

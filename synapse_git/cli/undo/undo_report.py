@@ -48,6 +48,7 @@ class UndoReport(NamedTuple):
         report += [*self.kept_versions(), *advice, *self._warnings()]
         if outcome.preview:
             report.append("This was a dry run. Nothing was changed.")
+        # `kept` means that the history has a copy of the version that the undo has replaced.
         elif any(file.kept for file in outcome.done):
             report.append(f"Reverse it: {self._reversal()}")
         return report
@@ -97,6 +98,7 @@ class UndoReport(NamedTuple):
 
     @property
     def _done(self) -> list[Done]:
+        # In a dry run, `done` is empty, and `preview` has the files that would be undone.
         return (self.outcome.preview or self.outcome).done
 
     def _undone(self) -> list[str]:
@@ -165,6 +167,7 @@ class UndoReport(NamedTuple):
             return _RESULTS[file.result]
         if file.committed:
             return "undone, as an uncommitted change"
+        # `writers` are those whose changes the file still has. Name the undone writer last.
         staying = sorted(file.writers or (), key=lambda name: name == self.request.writer)
         described = " and ".join(dict.fromkeys(map(self._changes_of, staying)))
         return f"undone; {described or 'other changes'} stay"

@@ -55,6 +55,8 @@ def choose(context: Context, work: Work, request: UndoRequest, paths: Sequence[s
             newest = next_turn.newest_undoable(work.store, states, recorded, request.actor, context.hub)
             steps = [newest] if newest else []
         else:
+            # The user has named neither an agent nor a path. This gives at most one turn for each agent that may be
+            # meant.
             steps = next_turn.for_person(work.store, states, context.hub)
     if not steps:
         raise Declined(_why_none(request, agent, paths, recorded))
@@ -68,6 +70,8 @@ def choose(context: Context, work: Work, request: UndoRequest, paths: Sequence[s
         step = step._replace(halt=StopReason.EARLIER_SESSION)
     if not context.json:
         _mention_skipped_turns(step, request.actor)
+    # A turn without edits may still have changes that either the agent or the user made. `--with-doubtful` undoes
+    # those.
     takes_doubtful = step.halt is StopReason.NO_EDITS and request.with_doubtful
     if step.halt and not takes_doubtful:
         raise Declined("\n".join(_explain_halt(advice, step)))
@@ -83,6 +87,7 @@ def passes_an_answer(work: Work, step: NextTurn) -> bool:
     if not step.passed or step.passed[0].end != math.inf:
         return False
     last = step.passed[0]
+    # `is_by_key` is true for a change that `undo` or `redo` has made.
     if any(stored.entry.is_by_key for stored in work.store.entries_naming(last.agent, last.start, last.end)):
         return False
     return not any(maker.agent == last.agent for maker in makers.commits_since(work.store, last.start).values())

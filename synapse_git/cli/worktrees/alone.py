@@ -36,6 +36,8 @@ def alone(context: Context, words: tuple[str, ...], writers: tuple[str, ...], cl
         raise UsageError("--clean and --of cannot be used together")
     if not words[0]:
         raise UsageError("the command is empty")
+    # If an agent's tool call goes on to run `commit --if-tested`, queue behind the other calls that test and then
+    # publish. Their commits would make this test outdated.
     publish_queue.wait_before_tests(context)
     ignored = ignored_files.start_listing(os.path.realpath(context.checkout.root))
     try:

@@ -42,6 +42,7 @@ def on_failure(copy: PrivateCopy, call: CommandLine, directory: str) -> Iterator
     if left_out := copy.left_out():
         yield ignored_files.left_out_note(left_out)
     if locks := _not_installed_by(call, copy.uninstalled_locks(), directory, copy):
+        # `is_shared` selects an install command for packages that other agents may be using.
         install = _install_command(copy, locks, os.getcwd(), is_shared=True)
         yield f"{output.listed(locks)} has changed since the last install. Run this in the checkout: {install}"
 
