@@ -104,7 +104,10 @@ class CheckoutActivity:
         return {agent for agent, at in self.active.items() if at > now - PRESENCE_SECONDS}
 
     def is_occupied(self, now: float) -> bool:
-        """Return true if any agent is present. A session counts until it ends, however long it is idle."""
+        """Return true if any agent is present.
+
+        A coding agent's session, such as ``claude-1``, counts until it ends, however long it is idle.
+        """
         return bool(self.present(now)) or any(map(agent_names.is_session, self.active))
 
     def latest(self, most: int) -> dict[str, list[str]]:

@@ -4,6 +4,7 @@ Every later release must be able to read these kinds and fields, so a new field 
 
 The "owner" of a claim is the agent that holds it. The "owner" of a namespace (a project) is the one hub in a team that
 grants its claims. The "guard" is the part of the hub that checks edits, commits and other changes before they happen.
+An "epoch" is a fencing token, which rises with every grant of a claim.
 """
 
 from __future__ import annotations
@@ -106,7 +107,7 @@ class ClaimReleased(TaskEvent, frozen=True, tag="claim_released"):
     """A claim was released.
 
     If ``forced``, the task keeps its checkpoint. That usually means that ``by`` took the claim away, and
-    ``reason_text`` says why. See `ended` for another case.
+    ``reason_text`` says why. `ended` also sets ``forced``, only to keep the checkpoint.
     """
 
     owner: str
@@ -255,6 +256,7 @@ class WorktreeRegistered(Event, frozen=True, tag="worktree_registered"):
     namespace: str
     branch: str
     agent: str
+    # The kinds of protection that are installed in the checkout, such as "guard".
     layers: tuple[str, ...]
     gone: bool = False
 
@@ -388,7 +390,9 @@ class NamespaceGoverned(Event, frozen=True, tag="namespace_governed"):
     namespace: str
     owner: str
     mine: bool
+    # The URLs of the team's repositories.
     remotes: tuple[str, ...]
+    # "repository" if a claim applies on all machines, or "worktree" if it applies only in its own worktree.
     exclusion: str
     # How often the namespace has changed owners. None if the event was written by a release that did not count this.
     term: int | None = None

@@ -24,6 +24,7 @@ from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import ForeignEditSeen, Holder
 from synapse_hub.core.state import State
 
+# The author of a change that cannot be attributed to anybody.
 UNKNOWN = ""
 
 ClaimsAt = Callable[[str], Sequence[Claim]]
@@ -104,7 +105,7 @@ def find(place: JudgedCheckout, changes: Iterable[SeenChange], claims_at: Claims
         claims = claims_at(seen.path)
         findings = [finding for claim in claims if (finding := _attribute_change(place, seen, claim))]
         # A changed directory may contain the claims of several agents. A change by any of these holders is allowed, so
-        # prefer a finding that is not foreign.
+        # prefer a finding that is not foreign. Skip the change if it does not matter for one of the claims.
         if findings and len(findings) == len(claims):
             yield next((finding for finding in findings if not finding.foreign), findings[0])
 
@@ -132,7 +133,9 @@ def _attribute_change(checkout: JudgedCheckout, seen: SeenChange, claim: Claim) 
     # `synapse-git land` claims a worktree while it merges the branch. The tests that it runs may write files there.
     if claim.kind is ClaimKind.LANDING:
         return None
+    # ``activity.foreign`` has the paths whose last change violated a claim.
     takes_back_a_foreign_edit = seen.restored and seen.path in checkout.activity.foreign
+    # Ignore a change that is older than the claim, and one that only reverts a foreign edit.
     if seen.at - checkout.clock_ahead < claim.granted_at or takes_back_a_foreign_edit:
         return None
     suspects = seen.agents or checkout.activity.announcers(seen.path, seen.at)
@@ -152,6 +155,7 @@ def _attribute_change(checkout: JudgedCheckout, seen: SeenChange, claim: Claim) 
 
 
 def _has_hooks(agent: str) -> bool:
+    """Return true if ``agent`` is a session of a known coding agent's program, such as ``claude-1``."""
     return agent_names.is_session(agent) and program_of(agent) is not None
 
 
@@ -167,6 +171,7 @@ def evidence(place: JudgedCheckout, findings: Iterable[EditFinding]) -> list[Rec
     return [
         RecordEvent(
             ForeignEditSeen(
+                # The hub fills in the time when it records the event.
                 at=0.0,
                 agent=agent,
                 namespace=place.namespace,

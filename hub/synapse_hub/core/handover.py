@@ -77,10 +77,12 @@ def decide_inherit(state: State, command: InheritNamespace, now: float) -> Outco
     """
     namespace, holdings = command.namespace, command.holdings
     known = state.team.governed.get(namespace)
+    # This hub already knows of this term or a later one, so there is nothing left to do.
     if known is not None and known.term >= command.term:
         return Decided([], {})
     if known is None or known.owner != command.giver:
         return Refusal("NOT_AUTHORISED", f"{command.giver} does not own {namespace} as far as {command.owner} knows")
+    # Another hub also says that it owns the namespace.
     if known.contested_by:
         return contested_refusal(namespace, known)
     if len(state.answers) + len(holdings.answers) > MAX_IDEMPOTENCY_KEYS:

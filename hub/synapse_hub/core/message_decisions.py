@@ -25,16 +25,17 @@ def decide_send(state: State, command: SendMessage, now: float) -> Outcome:
     If another hub relays the same message twice, it is stored only once. Refuses with QUOTA_EXCEEDED if storing the
     message would evict an unread one.
     """
+    # ``origin`` is the hub that relayed the message. ``arrived`` has the last number that it relayed to this recipient.
     if command.origin and command.number <= state.mail.arrived.value((command.origin, command.to or ""), 0):
         return Decided([], {"timestamp": now, "delivered": False})
     refusal = _refusal_if_full(state.mail, command.to, now) if command.to is not None else None
     if refusal:
         return refusal
     connected = state.names.live
-    # ``heard`` is true if any recipient has a session open.
-    heard = any(agent != command.agent for agent in connected) if command.to is None else command.to in connected
-    event = event_from(MessageSent, command, now, sender=command.agent, delivered=heard)
-    return Decided([event], {"timestamp": now, "delivered": heard})
+    # A message counts as delivered if any recipient has a session open.
+    is_delivered = any(agent != command.agent for agent in connected) if command.to is None else command.to in connected
+    event = event_from(MessageSent, command, now, sender=command.agent, delivered=is_delivered)
+    return Decided([event], {"timestamp": now, "delivered": is_delivered})
 
 
 def _refusal_if_full(mail: Mail, to: str, now: float) -> Refusal | None:
