@@ -153,6 +153,7 @@ class _Claim:
         except BaseException:
             self._end().cancel()
             raise
+        # SYNAPSE_RUNS lists the ids of the enclosing runs, and ends with this run's own id.
         self._run_id = task.env["SYNAPSE_RUNS"].split()[-1]
         _open_blocks.runs.append(self._run_id)
         return task

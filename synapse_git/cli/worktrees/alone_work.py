@@ -49,10 +49,14 @@ def choose(context: Context, work: Work, writers: Sequence[str], *, clean: bool)
     for writer in writers:
         work_access.check_known(context, work, writer)
     names = [] if clean else ([*dict.fromkeys(writers)] or own_writers(context, work))
+    # Count the lines that have passed to another agent as that agent's. If an agent runs the command, also count the
+    # user's edits of these writers' lines as theirs.
     apply_viewpoint(context, work, names)
     work_access.take_corrections(context, work, names)
     tested = Tested(names)
     if not (writers or clean or YOU in names):
+        # Find the other agents whose changes a commit would have to include. None means that no set of agents is
+        # enough.
         needed = order.Trials(work, commit_plan.CommitSpec(names)).needed()
         if needed is not None:
             tested = Tested(names, needed, is_complete=True)
@@ -84,6 +88,7 @@ def notes(context: Context, work: Work, layers: Sequence[Layer], tested: Tested)
             yield f"the copy includes the user's corrections of your lines in {output.listed(corrected)}"
         yield from adjustments.notes(layer.parts, chosen, "the copy")
         for part in layer.parts:
+            # A file whose changes cannot be separated by line goes into the copy as a whole.
             if (others := part.file.others(chosen)) and part.file.divisible_lines is None:
                 path = repo_paths.show(layer.content.prefix + part.file.path)
                 whose = work_access.all_called(context, names_of(others))

@@ -162,6 +162,7 @@ def _commit_document(commit: UnmergedCommit) -> dict[str, str | None]:
 def _what_is_removed(outcome: LandResult) -> str:
     if not outcome.root:
         return "the branch"
+    # A worktree with a detached HEAD has its path in place of a branch name.
     return "the worktree" if outcome.branch == outcome.root else "its worktree and branch"
 
 

@@ -66,6 +66,7 @@ def new(context: Context, branch: str, words: tuple[str, ...], start: str | None
       cd "$(synapse-git new fix)"            # work there yourself
     """
     here = context.checkout
+    # `outer` is the superproject's checkout, or the checkout itself outside of a submodule.
     if here.outer is not here:
         raise CheckoutError("new does not work in a submodule. Run it in the superproject")
     if words and "/" not in words[0] and not shutil.which(words[0], path=context.env.get("PATH")):
@@ -86,6 +87,7 @@ def new(context: Context, branch: str, words: tuple[str, ...], start: str | None
         upstream = start if _is_tracked_from(here, main_branches, start) else ""
         root, commit, env, notes = _prepare(context, worktree, words, upstream=upstream)
         if not start:
+            # The branch starts at HEAD. Mention any unmerged commits that it gets that way.
             unmerged_note = start_point.commits_along(root, "new")
     start_notes = [*filter(None, [unmerged_note, _behind_note(root), _subdirectory_note(context, root)])]
     notes += start_notes
@@ -143,6 +145,7 @@ def _prepare(
         with uninterrupted(), suppress(SynapseError, OSError):
             worktree.roll_back()
         raise
+    # If the worktree is inside the checkout, make Git ignore it there.
     notes += filter(None, [location.exclude(context.checkout, root)])
     return _Ready(root, commit, preparation.command_env(), notes)
 
@@ -151,6 +154,7 @@ def _behind_note(root: str) -> str:
     """Return a note on how far the worktree is behind its base branch, or '' if it is not behind."""
     try:
         distance = base_distance.measure(checkout.at(root))
+        # Suggest no rebase on unpushed commits of the local base. `update` is then the distance to the fetched base.
         update = distance and base_distance.without_unpushed(checkout.at(root), distance)
     except CheckoutError as error:  # the worktree is ready, so the command must not fail now
         return f"could not tell how far the branch is behind its base: {error}"

@@ -52,4 +52,5 @@ def _names(ctx: click.Context, incomplete: str, *patterns: str) -> list[str]:
         known = branch_refs.read(ctx.find_root().obj.directory, *patterns, dated=False)
     except SynapseError:
         return []
+    # Leave out symbolic refs, such as origin/HEAD.
     return [ref.short for ref in known.values() if ref.short.startswith(incomplete) and not ref.leads_to]

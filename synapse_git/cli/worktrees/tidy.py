@@ -48,6 +48,7 @@ def tidy(context: Context, dry_run: bool, with_branches: bool) -> None:
     with interruptible(), ExitStack() as stack:
         network = Network(invocation.caller.env, attended=invocation.attended)
         notes = _fetch(here, network, with_branches=with_branches, dry_run=dry_run)
+        # Record each branch's remote-tracking ref before any branch is removed. Pruning needs those at the end.
         pushed_copies = {} if dry_run else pruning.pushed_copies(here)
         steps = None
         if not dry_run:
@@ -63,6 +64,7 @@ def tidy(context: Context, dry_run: bool, with_branches: bool) -> None:
                 output.result(_line(verdict, dry_run=dry_run))
                 if verdict.set_aside:
                     output.result(f"  {verdict.set_aside.describe()}")
+                # `doubtful` has the files that look like build output, and are moved aside before the removal.
                 elif verdict.doubtful:
                     output.result(f"  would move {output.listed(verdict.doubtful)} aside")
                 output.flush()
@@ -100,8 +102,8 @@ def _fetch(here: Checkout, network: Network, *, with_branches: bool, dry_run: bo
         fetched = network.fetch(here.root, remote)
         renamed = None
         if not fetched.ok and remote == mainlines.read(here.common_dir).remote_main:
-            find = default_branch.successor if dry_run else default_branch.follow_rename
-            renamed = find(network, here.root, remote)
+            find_new_default = default_branch.successor if dry_run else default_branch.follow_rename
+            renamed = find_new_default(network, here.root, remote)
         if renamed:
             notes.append(f"{shown} is gone, and the remote's default branch is now {repo_paths.show(renamed.short)}")
         if renamed and dry_run:
@@ -109,6 +111,7 @@ def _fetch(here: Checkout, network: Network, *, with_branches: bool, dry_run: bo
         elif not fetched.ok and not renamed:
             why = "".join(fetched.errors[:1]).removeprefix("fatal: ")
             notes.append(f"Git could not fetch {shown}, so the last fetch is used: {why}")
+        # A partial clone may lack the settings file and other objects of the fetched commits, so fetch those too.
         elif partial_clones.is_partial(here.common_dir):
             tip = git.commit_id(here.root, (renamed or remote).ref)
             network.fetch_file(here.root, tip, guard_settings.FILE)
@@ -119,6 +122,7 @@ def _fetch(here: Checkout, network: Network, *, with_branches: bool, dry_run: bo
 
 def _line(verdict: TidyDecision, *, dry_run: bool) -> str:
     branch = verdict.branch
+    # `kept` is the reason for keeping the branch, or ''.
     if verdict.kept:
         return f"kept {branch.shown}: {verdict.kept}"
     root = texts.safe(branch.root, most=None)
