@@ -101,9 +101,11 @@ def delivered(mail: Mail, seq: int, sent: MessageSent) -> Mail:
         mail = replace(mail, chat=chat[first_kept:])
     else:
         mail = _put_in_inbox(mail, message, sent.to)
+    # ``origin`` is the hub that relayed the message, and ``number`` is the message's number there.
     if sent.origin:
         route, capacity = (sent.origin, sent.to or ""), constants.MAX_REMEMBERED_READERS
         mail = replace(mail, arrived=mail.arrived.put(route, sent.at, sent.number, capacity=capacity))
+    # Only a notice has a subject, which is in ``about``.
     if sent.to and sent.about:
         keep_s, capacity = constants.NOTICE_COALESCE_SECONDS, constants.MAX_REMEMBERED_NOTICES
         about = (sent.to, sent.about)
@@ -118,21 +120,24 @@ def _put_in_inbox(mail: Mail, message: Message, to: str) -> Mail:
     than evicting a message from another inbox.
     """
     is_notice = message.notice
-    index, capacity, box_capacity = (
+    recipients_by_seq, capacity, box_capacity = (
         (mail.notices, constants.MAX_NOTICES, constants.MAX_MAILBOX_NOTICES)
         if is_notice
         else (mail.letters, constants.MAX_LETTERS, constants.MAX_MAILBOX_LETTERS)
     )
     box, dropped = _trim_box((*mail.box(to), message), box_capacity, notice=is_notice)
-    trimmed_index = _all_without(index, dropped)
-    index, evicted = trimmed_index.put_and_evict(
+    trimmed = _all_without(recipients_by_seq, dropped)
+    recipients_by_seq, evicted = trimmed.put_and_evict(
         message.seq, message.sent.at, to, keep_s=constants.LETTER_RETENTION_SECONDS, capacity=capacity
     )
     boxes = mail.boxes.set(to, box)
     for seq, recipient in evicted:
         boxes = _without_message(boxes, recipient, seq)
     return replace(
-        mail, boxes=boxes, letters=mail.letters if is_notice else index, notices=index if is_notice else mail.notices
+        mail,
+        boxes=boxes,
+        letters=mail.letters if is_notice else recipients_by_seq,
+        notices=recipients_by_seq if is_notice else mail.notices,
     )
 
 
@@ -151,10 +156,10 @@ def _trim_box(box: tuple[Message, ...], most: int, *, notice: bool) -> tuple[tup
     return (tuple(message for message in box if message.seq not in dropped), dropped) if dropped else (box, dropped)
 
 
-def _all_without(order: ExpiringMap[int, str], seqs: Iterable[int]) -> ExpiringMap[int, str]:
+def _all_without(recipients_by_seq: ExpiringMap[int, str], seqs: Iterable[int]) -> ExpiringMap[int, str]:
     for seq in seqs:
-        order = order.without(seq)
-    return order
+        recipients_by_seq = recipients_by_seq.without(seq)
+    return recipients_by_seq
 
 
 def acknowledged(mail: Mail, event: MessageAcknowledged) -> Mail:

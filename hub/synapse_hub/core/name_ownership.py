@@ -54,6 +54,7 @@ def decide_bind(state: State, command: BindName, now: float) -> Outcome:
     """
     names = state.names
     owner = names.owner(command.agent, now)
+    # The principal is the operating system user behind the session.
     if owner and (owner.secret_sha256, owner.principal) != (command.secret_sha256, command.principal):
         return _bound_elsewhere_refusal(state, command.agent, now)
     pinned = names.key(command.agent)
@@ -94,6 +95,7 @@ def decide_reclaim(state: State, command: ReclaimName, now: float) -> Outcome:
     """
     owner = state.names.owner(command.agent, now)
     pin = state.names.keys.get(command.agent)
+    # The users to whom the name belongs: that of its session, and that of its pinned key. ``pin`` is ``(time, key)``.
     principals = {record.principal for record in (owner, pin and pin[1]) if record}
     if not principals:
         return Refusal("NOT_HELD", f"the name {command.agent} is bound to no session and no key is pinned to it")
@@ -133,6 +135,7 @@ def _refusal_if_full(state: State, command: BindName, now: float, *, known: bool
 
     ``known`` is true if the name is already bound, and ``pinned`` if it already has a key.
     """
+    # ``live`` has the names of connected sessions, and ``absent`` those that are reserved for disconnected ones.
     live, absent, keys = state.names.live, state.names.absent, state.names.keys
     if not known and not absent.has_room(now, DEFAULT_LEASE_OFFLINE_TTL, MAX_BOUND_NAMES - len(live)):
         return Refusal("QUOTA_EXCEEDED", f"{MAX_BOUND_NAMES} names are bound already", "Try again later")

@@ -42,6 +42,7 @@ class Names(msgspec.Struct, frozen=True):
         """
         if owner := self.live.get(agent):
             return owner
+        # ``found`` is ``(time of the disconnect, session)``.
         found = self.absent.get(agent)
         return found[1] if found and found[0] + DEFAULT_LEASE_OFFLINE_TTL > now else None
 

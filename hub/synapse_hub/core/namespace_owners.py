@@ -23,6 +23,8 @@ class Governed(msgspec.Struct, frozen=True):
 
     Attributes:
         mine: this hub is the owner.
+        remotes: the URLs of the team's repositories.
+        exclusion: ``repository`` if a claim applies on all machines, or ``worktree`` if only in its own worktree.
         contested_by: other hubs that also say that they own the namespace.
         term: how often the namespace has changed owners.
         handing_over: this hub has given the namespace to ``owner``, and freezes its claims until ``owner`` confirms.
@@ -132,24 +134,26 @@ def with_ownership(team: Team, event: events.OwnershipEvent) -> Team:
     """Apply an ownership event. Only a hub that contested a namespace can end its contest. Spec: INV-CR-4"""
     namespace, governed = event.namespace, team.governed
     known = governed.get(namespace)
-    entry: Governed | None
+    updated: Governed | None
     match event:
         case events.NamespaceGoverned():
-            entry = _governed(known, event)
+            updated = _governed(known, event)
         case events.NamespaceCeded() | events.NamespaceInherited():
             mine = isinstance(event, events.NamespaceInherited)
             before = known or Governed("", False)
-            entry = msgspec.structs.replace(before, owner=event.owner, mine=mine, term=event.term, handing_over=False)
+            updated = msgspec.structs.replace(before, owner=event.owner, mine=mine, term=event.term, handing_over=False)
         case events.NamespaceFreed():
-            entry = None
+            updated = None
         case events.OwnershipContested() | events.OwnershipSettled():
+            # ``event.by`` is taken off the list, and is put back only if it contests the namespace and is not its
+            # owner.
             contesters = {*known.contested_by} - {event.by} if known else set()
             if known and isinstance(event, events.OwnershipContested):
                 contesters |= {event.by} - {known.owner}
-            entry = known and msgspec.structs.replace(known, contested_by=tuple(sorted(contesters)))
-    if entry is None:
+            updated = known and msgspec.structs.replace(known, contested_by=tuple(sorted(contesters)))
+    if updated is None:
         return msgspec.structs.replace(team, governed=governed.delete(namespace) if known else governed)
-    return msgspec.structs.replace(team, governed=governed.set(namespace, entry))
+    return msgspec.structs.replace(team, governed=governed.set(namespace, updated))
 
 
 def _governed(known: Governed | None, event: events.NamespaceGoverned) -> Governed:
@@ -161,6 +165,7 @@ def _governed(known: Governed | None, event: events.NamespaceGoverned) -> Govern
     entry = Governed(event.owner, event.mine, event.remotes, event.exclusion, term=term)
     if known is None:
         return entry
+    # ``event.term`` is None if an earlier release, which did not count terms, wrote the event.
     if event.term is not None and term < known.term and event.owner != known.owner:
         return known
     # If a hub that contested the namespace is now accepted as its owner, it no longer counts as contesting.

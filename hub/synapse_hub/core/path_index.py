@@ -35,6 +35,7 @@ def change(node: Node, path: str, key: TaskKey, *, claimed: bool) -> Node:
         node = node.children.get(name, EMPTY)
     here = tuple(sorted({*node.here, key} if claimed else set(node.here) - {key}))
     children = node.children
+    # Rebuild the nodes from ``path`` up to the root. Drop each node that has neither claims nor children.
     for parent, name in reversed(trail):
         children = parent.children.set(name, Node(here, children)) if here or children else parent.children.delete(name)
         here = parent.here

@@ -70,9 +70,13 @@ def earliest(first: Epochs, second: Epochs) -> Epochs:
 
 
 def carried_over(epochs: Epochs, claim: Claim) -> tuple[tuple[WirePath, int], ...]:
-    """Return the value of `Claim.since` for ``claim``, given the ``epochs`` of the paths that were held before."""
+    """Return the value of `Claim.since` for ``claim``: its paths that were held before, each with its first epoch.
+
+    ``epochs`` has the paths that were held before. Only an explicit claim keeps this record.
+    """
     if claim.kind is not ClaimKind.EXPLICIT or not epochs:
         return ()
+    # `common` returns the overlap of both lists: the paths of each that lie at or beneath a path of the other.
     kept = {path: int(held_since(epochs, path)) for path in common(epochs, folded(claim.scope()))}
     # Leave out a path if a directory above it is at least as old. Otherwise the entries would pile up.
     needed = [path for path in kept if not path or kept[path] < held_since(kept, path.rpartition("/")[0])]

@@ -51,7 +51,11 @@ class State(msgspec.Struct, frozen=True):
         checkpoints: the data that ended claims have left for the next holders of their tasks.
         failed_runs: the named tasks of `synapse-git run` whose claims have expired or were released by force.
         principals: agent → the principal of its latest grant.
+        mail: the messages, and how far each agent has read.
+        board: the progress notes and the offers of resources.
         foreign_edits: recent edits of claimed files by somebody other than the holder.
+        team: which hub owns each of the teams' namespaces, and the reports that are queued for those hubs.
+        names: the session that each agent's name is bound to.
     """
 
     seq: int = 0
@@ -102,7 +106,8 @@ class State(msgspec.Struct, frozen=True):
 
     def quiet_s(self, claim: Claim, now: float) -> float:
         """Return a lower bound on the holder's idle time in seconds; 0 if that is under `QUIET_HOLDER_SECONDS`."""
-        # The idle time is estimated from the lease's expiry. That fails for a revoked claim, whose expiry was moved.
+        # A holder whose session is connected does not count as idle. The idle time of any other is estimated from the
+        # lease's expiry. That fails for a revoked claim, whose expiry was moved.
         if claim.owner in self.names.live or claim.revoked:
             return 0.0
         # A lease that awaits another hub's confirmation is shorter than `ttl_s`, so do not go back beyond its grant.
@@ -134,6 +139,7 @@ class State(msgspec.Struct, frozen=True):
 
 def apply(state: State, event: events.Event) -> State:
     """Return the state after ``event``. It never fails: an event about a missing claim only advances ``seq``."""
+    # After an import or a repair of the journal, the numbers skip ahead to ``first_seq``.
     seq = event.first_seq if isinstance(event, events.IncarnationStarted) else state.seq + 1
     return replace(_change(state, event), seq=seq, last_at=event.at)
 
@@ -256,6 +262,7 @@ def _drop_keeping_checkpoint(state: State, key: TaskKey, at: float) -> State:
     """Drop a claim, but keep its checkpoint for the next holder. Spec: INV-LL-2, INV-CR-3."""
     claim = state.claims.get(key)
     state = _drop(state, key)
+    # This is the claim of a `synapse-git run`, and somebody chose the task's name. List the task as a failed run.
     if claim and claim.process and texts.is_chosen(claim.task_id):
         failed = state.failed_runs.put(key, at, None, keep_s=UNFINISHED_S, capacity=constants.MAX_RETAINED_CHECKPOINTS)
         state = replace(state, failed_runs=failed)

@@ -84,7 +84,9 @@ def salvage(connection: sqlite3.Connection) -> Intact:
     """
     snapshots: list[Snapshot] = []
     try:
+        # The snapshots come newest first. `whole` checks a snapshot's digest.
         snapshots = [snapshot for snapshot in read_snapshots(connection) if snapshot.whole()]
+        # If old rows have been deleted, the replay must start from the oldest snapshot instead of from nothing.
         oldest = snapshots[-1] if snapshots and first_seq(connection) != 1 else None
     except StoreError:
         oldest = None
@@ -273,6 +275,7 @@ def import_journal(directory: str, source: str) -> dict[str, Any]:
     # Write the mark before replacing the journal. After a crash in between, the old journal is behind its mark, so the
     # hub refuses to use it.
     file = MarkFile(os.path.join(directory, "journal.mark"))
+    # ``turn`` counts the writes of the mark. The mark with the highest count is the one that is read.
     turn, epoch = mark.turn + 1 if mark else 0, restored.epoch
     file.write(Mark(known_id or uuid.uuid4().hex, row.incarnation, row.seq, epoch, row.hash.hex(), turn))
     file.close()
@@ -300,14 +303,15 @@ def _salvage_file(path: str) -> Intact:
         return Intact(None, [], State(), GENESIS, f"{path} cannot be read: {error}")
 
 
-def _first_row(intact: Intact, ours: Mark | None, exported: Mark | None, source: str) -> Record:
+def _first_row(intact: Intact, own_mark: Mark | None, exported_mark: Mark | None, source: str) -> Record:
     """Return the first row of the new incarnation. Spec: INV-EF-1.
 
     Its event number and epoch jump far ahead, past any that lost events may have used.
     """
-    marks = [mark for mark in (ours, exported) if mark]
+    marks = [mark for mark in (own_mark, exported_mark) if mark]
     floor = 0
-    is_on_new_disk = exported and (ours is None or ours.hub_id != exported.hub_id)
+    is_on_new_disk = exported_mark and (own_mark is None or own_mark.hub_id != exported_mark.hub_id)
+    # ``team.governed`` is not empty if the journal's hub is in a team.
     if is_on_new_disk or intact.state.team.governed:
         # The original hub may have continued after the export, or may have been restored on another machine too.
         # Nothing here says how far its numbers got. No hub issues a number every microsecond, so the current time in
