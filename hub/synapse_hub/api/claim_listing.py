@@ -35,6 +35,7 @@ async def claims(services: Services, request: Request) -> Response:
     if requests.peer(request):
         # Raises unless the calling hub is a member of the namespace's team.
         deciding_peer(services, requests.peer(request), wanted.get("namespace", ""))
+    # A hub that has just started first waits briefly to hear which claims an owner has granted to this machine.
     if not requests.peer(request):
         await services.peer_feeds.wait_for_feeds()
     state, now = services.hub.state, services.hub.now()
@@ -56,6 +57,7 @@ async def claims(services: Services, request: Request) -> Response:
     # If the team's owner has not reported on this task since this hub started, the listing may be incomplete.
     if silent_owner := services.claims.silent_owner(task_key):
         listing["unconfirmed_by"] = silent_owner
+    # Nobody holds the task, but its last holder has left a checkpoint for the next one.
     if state.kept_checkpoint(task_key) is not None:
         return responses.document(listing | {"checkpoint_kept": True}, state.seq, now)
     return responses.document(listing, state.seq, now)
@@ -73,6 +75,7 @@ def _candidates(state: State, wanted: dict[str, str]) -> Iterable[TaskKey]:
     if "agent" in wanted:
         return state.by_owner.get(wanted["agent"], ())
     if wanted.get("worktree"):
+        # The claims of a checkout are indexed under ``("", worktree)``, whatever their namespace.
         return path_index.keys(state.tree(("", wanted["worktree"])))
     if "task_id" in wanted and "namespace" in wanted:
         key = (wanted["namespace"], wanted["task_id"])

@@ -203,6 +203,7 @@ class Journal:
         is_same_journal = identity == (self.hub_id, self.incarnation)
         mark = self._mark if is_same_journal else Mark(*identity, 0, 0, GENESIS.hex())
         state, head = _replay_and_verify(store, mark)
+        # If ``batch`` was committed, it is among the last rows, and after the mark.
         last_rows = store.replay(max(mark.seq, state.seq - _LARGEST_BATCH)) if batch else iter(())
         return identity, state, head, any(record.batch == batch for record in last_rows)
 
@@ -251,6 +252,7 @@ def _replay_and_verify(store: SqliteStore, mark: Mark) -> tuple[State, bytes]:
 def _starting_point(snapshots: Sequence[Snapshot], mark: Mark) -> tuple[State, bytes]:
     """Return the state and hash of the newest intact snapshot, or those of an empty journal if there is none."""
     for snapshot in snapshots:
+        # Skip a snapshot that is damaged, or that is at the marked event but has another hash than the mark.
         if not snapshot.whole() or (snapshot.seq == mark.seq and snapshot.head.hex() != mark.head):
             continue
         try:
