@@ -26,8 +26,8 @@ from synapse_git.base.hub_process import peer
 from synapse_git.base.repo_paths import PATHS_TYPE
 from synapse_hub.api.requests import PEER, SOCKET
 
-# A body that streams paths may take longer than other bodies, up to this limit. It must deliver at least
-# `_LEAST_PROGRESS_BYTES` in each period of `RECEIVE_DEADLINE_SECONDS`.
+# A body of the type `PATHS_TYPE` streams NUL-separated paths. It may take longer than other bodies, up to this limit.
+# It must deliver at least `_LEAST_PROGRESS_BYTES` in each period of `RECEIVE_DEADLINE_SECONDS`.
 _STREAM_DEADLINE_SECONDS = 20.0
 _LEAST_PROGRESS_BYTES = 8192
 # A response to a slow reader pauses when this much is unsent. The default for TLS is eight times as much.
@@ -128,6 +128,7 @@ class BoundedProtocol(HttpToolsProtocol):
 
     def on_message_begin(self) -> None:
         super().on_message_begin()
+        # Pass the caller's uid and the socket on to the routes, in the request's ASGI scope.
         cast("dict[str, object]", self.scope).update({PEER: self._uid, SOCKET: self._socket})
 
     def on_headers_complete(self) -> None:

@@ -22,6 +22,7 @@ from synapse_hub.threads import in_own_thread
 async def ask(host: Host, _: Services, request: Request) -> Response:
     """``POST /v2/hooks``: answer the same request that a hook script would send through the pipes."""
     raw = bytearray()
+    # Read the whole body, but stop keeping it once it has reached the size limit.
     async for chunk in request.stream():
         if len(raw) < hook_protocol.MAX_REQUEST_BYTES:
             raw += chunk

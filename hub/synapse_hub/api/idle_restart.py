@@ -41,7 +41,10 @@ class HubUse(NamedTuple):
         return not (self._has_agents_without_session() or self.has_busy_agents())
 
     def _has_clients(self) -> bool:
-        """Return true if the hub has a team, a connection, an open web page, a waiter or a claim bound to a process."""
+        """Return true if the hub has a team, a connection or an open web page, or if anybody waits.
+
+        A claim that is bound to a running process, as with `synapse-git run`, counts too.
+        """
         services = self.services
         if services.team.peers or services.team.known():
             return True
@@ -77,7 +80,7 @@ class RestartPolicy:
     def __init__(self, is_idle: Callable[[], bool], resident_bytes: int, now: float, *, is_restarted: bool) -> None:
         self._is_idle = is_idle
         self._needed_bytes = resident_bytes
-        self._busy_at = now
+        self._busy_or_small_at = now
         # A restarted hub may grow again at once, as for a large repository. Another restart would not help, since the
         # next hub would need the same memory. So count what it uses in its first `IDLE_S` seconds as needed.
         self._warm_up_ends_at = now + IDLE_S if is_restarted else now
@@ -87,8 +90,8 @@ class RestartPolicy:
         if now < self._warm_up_ends_at:
             self._needed_bytes = max(self._needed_bytes, resident_bytes)
         if resident_bytes <= MAX_GROWTH * self._needed_bytes or not self._is_idle():
-            self._busy_at = now
-        return now > self._busy_at + IDLE_S
+            self._busy_or_small_at = now
+        return now > self._busy_or_small_at + IDLE_S
 
 
 def resident_bytes() -> int:

@@ -36,7 +36,9 @@ async def send(services: Services, request: Request) -> Response:
     """
     command = await read_command(services, request, SendMessage)
     if command.to:
+        # The name of another machine stands for that machine's user.
         command = msgspec.structs.replace(command, to=addressee(services, command.to))
+    # ``host`` is the hub to forward the message to, or '' if this hub stores it.
     if not peer(request) and (host := host_of(services, command.to)):
         check_session(request, services.hub.state, command.agent, services.hub.now())
         body = json.dumps(json.loads(request.scope[RAW]) | {"to": command.to}, ensure_ascii=False).encode()
@@ -65,6 +67,7 @@ async def messages(services: Services, request: Request) -> Response:
     """
     given = filters(services, request, "agent", "since_seq")
     agent = agent_name(given.get("agent", ""))
+    # This state also has the claims that other hubs granted. `unread` needs them to leave out outdated notices.
     state, now = services.claims.state(), services.hub.now()
     check_session(request, state, agent, now)
     since_seq = number(given.pop("since_seq", "0"), "since_seq")

@@ -19,6 +19,7 @@ from synapse_hub.service.services import Services
 async def names(services: Services, _: Request) -> Response:
     """``GET /v2/names``: list each name that is bound to a session or pinned to a key."""
     state, now = services.hub.state, services.hub.now()
+    # The names of connected sessions, of disconnected sessions, and with pinned keys.
     known = {*state.names.live, *state.names.absent.entries, *state.names.keys.entries}
     documents = (_document(state, agent, now) for agent in sorted(known))
     listed = [document for document in documents if document["bound_at"] is not None or document["key"]]
@@ -26,11 +27,11 @@ async def names(services: Services, _: Request) -> Response:
 
 
 def _document(state: State, agent: str, now: float) -> dict[str, Any]:
-    owner, free_at = state.names.owner(agent, now), state.names.free_at(agent)
+    binding, free_at = state.names.owner(agent, now), state.names.free_at(agent)
     return {
         "agent": agent,
         "connected": agent in state.names.live,
-        "bound_at": owner.at if owner else None,
-        "free_at": free_at if owner else None,
+        "bound_at": binding.at if binding else None,
+        "free_at": free_at if binding else None,
         "key": state.names.key(agent) or None,
     }

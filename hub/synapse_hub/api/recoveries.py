@@ -51,6 +51,7 @@ class RecoveriesBody(Body, frozen=True, kw_only=True):
 async def announce(host: Host, services: Services, request: Request) -> Response:
     """``POST /v2/recoveries``: store the announcement. A request without files withdraws all that was announced."""
     body = await requests.read(request, RecoveriesBody)
+    # ``watched`` is the checkout if the hub is recording its edit history, and None otherwise.
     watched = host.undoing.histories.watching(os_paths.from_wire(body.root))
     if watched is None:
         raise Rejected("INVALID_REQUEST", "root must be the absolute path of a checkout that the hub records")
@@ -77,5 +78,6 @@ def _save_confirmed(store: Store, worktree: int, files: Sequence[PendingRecovery
     from synapse_git.history.recovery import confirming, recover  # imported here, so that the hub starts faster
 
     root = store.root_of(worktree)
+    # `checkout.at` returns the checkout's git dir, and `checkout.shared` the common dir that belongs to it.
     archive = recover.Archive(store, checkout.shared(checkout.at(root)))
     pending_recoveries.save(store, confirming.confirmed(archive, root, files))

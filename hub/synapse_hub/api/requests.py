@@ -49,6 +49,7 @@ async def read_command(services: Services, request: Request, kind: type[C]) -> C
     command = await _decoded(request, kind)
     fields: dict[str, Any] = {}
     if agent := getattr(command, "agent", ""):
+        # This hub knows an agent of another machine as ``HUB/NAME``. Translate the sender's and the recipient's names.
         fields["agent"] = named(services, peer(request), agent)
     if to := getattr(command, "to", None):
         fields["to"] = recipient(services, peer(request), to)
@@ -113,6 +114,7 @@ def header(request: HTTPConnection, name: bytes) -> str | None:
     """
     by_name = request.scope.get(_HEADERS)
     if by_name is None:
+        # The list is reversed so that the first of several headers with one name wins.
         by_name = request.scope[_HEADERS] = dict(reversed(request.scope["headers"]))
     value = by_name.get(name)
     return None if value is None else str(value, "latin-1")

@@ -64,5 +64,6 @@ def of_reply(hub: Hub, reply: Reply | Refusal) -> Response:
         return problem(reply, hub.state.seq, hub.now())
     headers = {**HEADERS, "Synapse-Hub": hub.hub_id}
     headers |= {name: reply.headers[name] for name in ("synapse-verdict", UNMET) if name in reply.headers}
+    # Only a refusal has a reason code.
     kind = PROBLEM_TYPE if reply.reason else "application/json"
     return Response(msgspec.json.encode(reply.document), reply.status, media_type=kind, headers=headers)

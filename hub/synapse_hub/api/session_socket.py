@@ -233,11 +233,13 @@ class _Conversation:
     async def _chat(self, link: Link, frame: ChatFrame) -> None:
         services = self._services
         try:
+            # Translate the recipient to the name that this hub uses. The name of another machine stands for its user.
             to = frame.to and addressee(services, recipient(services, peer(self._websocket), frame.to))
             command = checked(made_from(frame, SendMessage, agent=link.agent, session=link.secret_sha256, to=to))
         except Rejected as rejected:
             await self._refuse(rejected.refusal, client_msg_id=frame.client_msg_id)
             return
+        # ``host`` is the hub to forward the message to, or '' if this hub stores it.
         if host := host_of(services, command.to):
             await self._forward_message(host, replace(command, session=""))
         else:
@@ -268,6 +270,7 @@ class _Conversation:
         Close the WebSocket once the hub wants the session to end.
         """
         with suppress(WebSocketDisconnect):
+            # The hub sets ``link.ending`` to a close code and a reason to end the session.
             while link.ending is None:
                 await link.woken.wait()
                 link.woken.clear()

@@ -49,6 +49,8 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
     roots = [os_paths.from_wire(root) for root in (body.root, body.worktree)]
     if not all(os.path.isabs(root) and "\0" not in root for root in roots) or not body.writer:
         raise Rejected("INVALID_REQUEST", "root and worktree must be absolute paths, and writer a name")
+    # Removing the changes from ``root`` is an undo. ``ignores_names`` makes it ignore suspected dependencies, such as
+    # the use of a name that it removes.
     removal = undo_request.UndoRequest(body.writer, body.agent, ignores_names=body.force)
     try:
         outcome = await in_own_thread(host.splitting.split, roots[0], roots[1], removal)
