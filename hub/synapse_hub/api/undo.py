@@ -1,4 +1,7 @@
-"""The routes of `undo` and `redo`."""
+"""The HTTP routes behind `synapse-git undo` and `redo`.
+
+A "writer" is the agent or user who made a change. A "turn" is all that an agent does for one prompt.
+"""
 
 from __future__ import annotations
 
@@ -110,22 +113,24 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
     except SynapseError as error:
         raise Rejected("INVALID_REQUEST", str(error)) from error
     document: dict[str, object] = {
-        "undone": [*map(_row, (outcome.preview or outcome).done)],
-        "left": [*map(_row, outcome.left)],
-        "ignored": [*map(_row, outcome.ignored)],
-        "unstaged": [*map(_row, outcome.unstaged)],
+        # A dry run has its result in ``preview``.
+        "undone": [*map(_file_document, (outcome.preview or outcome).done)],
+        "left": [*map(_file_document, outcome.left)],
+        "ignored": [*map(_file_document, outcome.ignored)],
+        "unstaged": [*map(_file_document, outcome.unstaged)],
         "turns": outcome.turns,
         "earlier_turn": outcome.earlier_turn or None,
         "refused": outcome.refused,
         "id": outcome.id or None,
     }
     if outcome.changes:
-        document["changes"] = [*map(_row, outcome.changes)]
+        document["changes"] = [*map(_file_document, outcome.changes)]
+    # These are optional lists of paths. `UndoResult` says what each means.
     for key in ("unchecked", "unparsable", "new_ignored", "uncovered"):
         if listed := getattr(outcome, key):
             document[key] = repo_paths.paths_to_wire(listed)
     if outcome.forced:
-        document["forced"] = [*map(_row, outcome.forced)]
+        document["forced"] = [*map(_file_document, outcome.forced)]
     if outcome.corrections:
         document["corrections"] = [_with_wire_path(lines._asdict()) for lines in outcome.corrections]
     if outcome.preview:
@@ -177,7 +182,7 @@ def _check_choice(body: UndoBody) -> None:
         raise Rejected("INVALID_REQUEST", "committed and with_corrections need one of last, turn, turns and since")
 
 
-def _row(file_result: msgspec.Struct) -> dict[str, object]:
+def _file_document(file_result: msgspec.Struct) -> dict[str, object]:
     return _with_wire_path(msgspec.structs.asdict(file_result))
 
 

@@ -50,11 +50,13 @@ async def judge(
     if tasks := tuple(key for key, claim in edited_by_holder.items() if claim.wants_extension(now)):
         services.hub.submit(ExtendLeases(tasks=tasks))
     ownership = services.team.resolve(namespace)
+    # Another hub grants this project's claims. Check the changes against this hub's cached copies of those claims too.
     if ownership.kind == "remote":
         cache = services.leases.of(ownership.owner)
         for finding in find(checkout, changes, partial(cache.covering, namespace, worktree, now=now)):
             findings.append(finding)
             if not finding.foreign and finding.claim.wants_extension(now):
+                # The lease is at the owner, so extend it with a heartbeat.
                 services.forwarder.keep_alive(finding.claim.owner)
         # Another machine may have claimed a file so recently that the feed has not reported it yet. Remember the change
         # for `judge_late_claims`.
@@ -63,11 +65,13 @@ async def judge(
                 services.checkouts.ahead_of_feed[namespace, worktree, seen.path] = seen
         trim(services.checkouts.ahead_of_feed, _MAX_AHEAD_OF_FEED)
     foreign = [finding for finding in findings if finding.foreign]
+    # ``may_be_own`` means that the holder has no hooks that announce its edits, so it may be the author.
     violated_paths = {finding.seen.path for finding in foreign if not finding.may_be_own}
     for change in changes:
         activity.changed(change.path, foreign=change.path in violated_paths)
     for record in evidence(checkout, foreign):
         await services.transact(record)
+        # In a team, recording the edit has also queued a report for the owner.
         services.reports.send_soon()
     return foreign
 

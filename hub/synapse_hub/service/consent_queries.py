@@ -28,9 +28,11 @@ async def query_with_consent(
         trial.judge(paths)
         return await trial.finish()
 
+    # These are the approvals that the agent still needs. The list is empty if the user has given them all.
     open_questions = consent.unanswered(query, paths)
     if open_questions is None:
         return await judge(None)  # no approval applies to these paths
+    # The verdict as it is once the user has approved: the user's own claims are ignored.
     with_approval = await judge(consent.is_person)
     if not open_questions:
         return with_approval
@@ -40,5 +42,6 @@ async def query_with_consent(
         return without_approval
     document = dict(without_approval.document())
     document["questions"] = [item.question for item in open_questions]
+    # The same questions in full, each with the files or other things that it would approve.
     document["stakes"] = encode(open_questions)
     return Judgement(Answered(Decided([], document), document["seq"], document["now"]))

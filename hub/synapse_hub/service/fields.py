@@ -119,6 +119,7 @@ _CHECKS: dict[str, Callable[[Any, str], Any]] = {
     "spooled_at": lambda at, _: finite(at, None),
 }
 _EXCEPTIONS: dict[type[Body], dict[str, Callable[[Any, str], Any]]] = {
+    # `declare` also sorts a claim's paths, removes duplicates and limits their number.
     TakeClaim: {"paths": lambda paths, _: repo_paths.declare(paths)},
     OfferResource: {"ttl_s": lambda ttl_s, _: clamp_ttl(ttl_s, constants.DEFAULT_RESOURCE_TTL_SECONDS)},
 }

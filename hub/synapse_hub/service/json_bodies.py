@@ -35,6 +35,7 @@ def _parse_leniently(raw: bytes, kind: type[T]) -> T:
         # `json.loads` accepts lone surrogates, which could not be written as UTF-8 later. Encoding the document here
         # rejects them.
         json.dumps(document, ensure_ascii=False).encode()
+        # A path that is not UTF-8 is sent as a JSON object. Convert it to a string, which is what ``kind`` expects.
         if isinstance(document, dict):
             if isinstance(paths := document.get("paths"), list):
                 document["paths"] = [repo_paths.from_wire(path) if isinstance(path, dict) else path for path in paths]

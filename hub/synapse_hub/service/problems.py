@@ -13,6 +13,7 @@ def problem_document(refusal: Refusal, seq: int, now: float) -> dict[str, Any]:
     body: dict[str, Any] = {
         "type": f"urn:synapse-git:reason:{refusal.reason}",
         "title": refusal.reason.replace("_", " ").capitalize(),
+        # Each reason has ``(HTTP status, exit status)``.
         "status": REASONS[refusal.reason][0],
         "reason": refusal.reason,
         "detail": refusal.detail,

@@ -25,10 +25,12 @@ class Link:
     def __init__(self, agent: str, secret_sha256: str) -> None:
         self.agent = agent
         self.secret_sha256 = secret_sha256
+        # True once the name has been bound to this connection's session. Until then the connection waits for the name.
         self.bound = False
         # The sequence number of the last message that was sent over this connection.
         self.told = 0
         self.ending: tuple[int, str] | None = None
+        # Set when there may be new messages to send, or when the connection is to close.
         self.woken = asyncio.Event()
 
     @property

@@ -8,4 +8,5 @@ from synapse_hub.core.events import WorktreeRegistered
 
 
 def is_scratch(entry: WorktreeRegistered) -> bool:
+    """Return true if a test agent of `doctor`, whose name starts with `PROOF`, has registered the worktree."""
     return entry.agent.startswith(PROOF)
