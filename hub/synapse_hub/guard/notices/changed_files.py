@@ -113,6 +113,7 @@ class ChangedFiles:
         for line in recorder.owned(state).lines or ():
             writers = line.added_by | line.removed_by
             if writers and self._includes_agent(writers):
+                # The range is one line shorter on each side, because a block already includes one line of context.
                 near.update(range(index - _NEAR_LINES + 1, index + _NEAR_LINES))
             # `index` is the position in the current file, so removed lines do not advance it.
             index += not line.removed_by
