@@ -212,6 +212,9 @@ class MovedBranches:
             evidence = self._evidence(before, move, worktree.root if worktree else "")
             if evidence is MoveEvidence.NONE:
                 continue
+            # The call counts as deliberate if its own Git commands made the move, and not a script or another program.
+            # `TYPED` means that its command line was predicted to move the branch. `UNFORESEEN` means that it runs Git,
+            # but this move was not predicted.
             is_deliberate = evidence in (MoveEvidence.TYPED, MoveEvidence.UNFORESEEN)
             commits = dropped_commits.unpushed(here.root, branch, move.tip)
             victims = _victims(ctx, here, branch, commits, existed_before, is_deliberate=is_deliberate)
