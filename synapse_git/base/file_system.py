@@ -120,6 +120,8 @@ def _has_writer_in_proc(path: str) -> bool:
         with suppress(OSError):
             for link in [f"/proc/{pid}/fd/{number}" for number in os.listdir(f"/proc/{pid}/fd")]:
                 with suppress(OSError):
+                    # The permissions of a link in /proc/PID/fd show how the file was opened. The write bit means for
+                    # writing.
                     if os.readlink(link) == path and os.lstat(link).st_mode & 0o200:
                         return True
     return False

@@ -41,6 +41,7 @@ def open_file(full: str) -> BinaryIO:
 
 
 def written_at(path: str, missing: float = 0.0) -> float:
+    """Return the file's modification time without following a symbolic link, or ``missing`` if it cannot be read."""
     try:
         return os.lstat(path).st_mtime
     except OSError:

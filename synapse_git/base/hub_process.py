@@ -157,6 +157,7 @@ def owned_private(directory: str) -> bool:
         status = os.lstat(directory)
     except OSError:
         return False
+    # The file type is "directory", and the group and others have no permissions.
     return (status.st_mode & 0o170077) == 0o040000 and status.st_uid == os.geteuid()
 
 
@@ -203,6 +204,7 @@ def peer(sock: Any) -> tuple[int, int]:
         # LOCAL_PEERPID 2 and LOCAL_PEERCRED 1 of <sys/un.h>; struct xucred is cr_version, cr_uid, …
         pid, credentials = sock.getsockopt(0, 2, 4), sock.getsockopt(0, 1, 8)
     else:
+        # `struct ucred` has the PID, uid and gid, in four bytes each.
         credentials = sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
         pid = credentials[:4]
     return int.from_bytes(pid, sys.byteorder), int.from_bytes(credentials[4:8], sys.byteorder)
@@ -231,7 +233,10 @@ def log_file(state: str) -> str:
 
 
 def log_bug(bug: Exception, name: str, env: Mapping[str, str]) -> str:
-    """Append a traceback to the file ``name`` beside the hub's log, and return its path."""
+    """Append a traceback to the file ``name`` beside the hub's log.
+
+    Return its path, or a phrase saying why that failed.
+    """
     import traceback
 
     try:

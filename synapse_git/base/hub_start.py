@@ -39,6 +39,7 @@ class HubStart:
 
     def is_our_turn(self) -> bool:
         """Take the lock if it is free. Return true if this client should now start a hub."""
+        # The lock may be free because an earlier client has exited, while the hub that it started is still starting.
         return not self._child and files.lock(self._lock) and not self.is_busy()
 
     def spawn(self) -> None:

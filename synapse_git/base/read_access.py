@@ -73,6 +73,7 @@ class ReadAccess:
 
     @property
     def fix(self) -> str:
+        """The advice on what to do about a path that cannot be read."""
         return texts.outside_sandbox() if self.in_sandbox else "Check the permissions, also of the directories above"
 
     def _is_masked(self, root: str, full: str) -> bool:

@@ -155,7 +155,9 @@ def _escape(character: str) -> str:
     return character.encode("unicode_escape").decode("ascii")
 
 
+# The content type of a request whose body is a list of paths, each ended by a NUL byte.
 PATHS_TYPE = "application/x-synapse-paths"
+# A path in JSON, as `to_wire` returns it.
 WirePath = str | dict[str, str]
 
 
