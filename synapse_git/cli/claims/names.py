@@ -165,6 +165,7 @@ def _record_earlier_work(context: Context, digest: str) -> None:
     """Record the changes that are uncommitted before the session starts, so that it cannot commit them as its own."""
     here = context.checkout_if_any
     try:
+        # Record them only if this checkout, or one around it, has our Git hooks.
         if here and layout.is_below_guard(here.root):
             earlier_work.record(context.env, digest, here)
     except (CheckoutError, OSError) as error:

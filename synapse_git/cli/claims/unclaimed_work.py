@@ -34,6 +34,7 @@ def claimed(context: Context) -> Iterator[None]:
         yield
         return
     here = context.checkout
+    # The prefix of the task's ID marks the claim as automatic.
     task_id = claiming.RESERVATION + os.urandom(4).hex()
     task = {"agent": context.agent, "namespace": here.namespace(), "task_id": task_id}
     scope = {"worktree": here.tree(), "paths": [repo_paths.to_wire(here.spell(path)) for path in paths]}
@@ -48,11 +49,13 @@ def claimed(context: Context) -> Iterator[None]:
 
 def _unclaimed_paths(context: Context) -> list[str]:
     """Return the files that the calling agent has changed, or [] if it already has a claim to hand over."""
+    # Inside a `run`, which sets SYNAPSE_TASK, `handoff` refers to the run's claim.
     if not context.checkout_if_any or context.env.get("SYNAPSE_TASK"):
         return []
     agent = work_access.acting_agent(context)
     if not agent or own_claims.claims_here(context) or own_claims.names_here(context):
         return []
     with work_access.open_work(context) as work:
+        # Count lines that were handed over as changes of the agent that has them now.
         work.set_viewpoint(work_access.viewpoint(context))
         return [file.path for file in work.files() if any(map(written_by(agent), file.owners))]

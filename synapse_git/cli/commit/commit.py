@@ -132,6 +132,7 @@ def commit(
     ):
         call = _with_turns(context, here, call, turn_words)
         writers, turns = tuple(call.writers), call.turns
+        # This is `here`, unless only another worktree has changes of the named agents.
         work = work_access.where_lines_are(context, here, writers, call.line)
         if work is not here:
             _refuse_amend_elsewhere(context, here, work, call)
@@ -139,6 +140,7 @@ def commit(
         pathspecs = work_access.pathspecs(context, work, call.paths)
         names = [*writers] or own_writers(context, work)
         if not turns:
+            # Count lines that were handed over as changes of the agent that has them now.
             apply_viewpoint(context, work, names, pathspecs)
             mention_passed_on(context, work)
         partners = _check_writers(context, work, call, pathspecs)
@@ -153,7 +155,10 @@ def commit(
         if not no_corrections:
             work_access.take_corrections(context, work, own_names)
         if not turns:
+            # In the named paths, a change that may be these writers' counts as theirs. A "doubtful" change is one that
+            # may be the user's.
             work.take_uncertain(own_names, pathspecs, with_doubtful=not no_corrections)
+            # If the agent's changes depend on lines that an ended session has left, make those lines the agent's.
             commit_left_overs.adopt_needed(context, work, request)
         if commit_tested.report_if_done(context, work, request, call):
             return

@@ -68,6 +68,7 @@ def run(
     attempt = _attempt(context, work, request, invocation, call)
     if isinstance(attempt, Finished):
         return attempt
+    # Only an agent's new commit of its own changes can wait, and only in the worktree where the command runs.
     is_own_new_commit = list(request.writers) == [agent] and not (call.turns or call.amended)
     if not is_own_new_commit or work_access.is_elsewhere(context, work):
         raise commit_refusal.refusal(context, work, request, attempt.plan, call)
@@ -103,6 +104,7 @@ def _attempt(
     order: CommitInOrder | None = None,
 ) -> Finished | _Postponed:
     """Lock the index, plan the commit, and run Git unless the commit has to wait. ``order`` is given after a wait."""
+    # With --if-tested, it is these writers' last test run that counts, even in a joint commit.
     testers = request.writers
     if order and order.partners:
         request = commit_plan.CommitSpec([*request.writers, *(partner.agent for partner in order.partners)])
@@ -113,7 +115,7 @@ def _attempt(
         work.tree, _LOCK_PATIENCE_S, lambda: output.message("Waiting for another Git command to finish…")
     ):
         committing.check_possible(work.tree)
-        overtaken = 0
+        times_overtaken = 0
         first_paths: set[str] = set()
         while True:
             head = refs.head(work.tree.git_dir)
@@ -135,8 +137,8 @@ def _attempt(
             try:
                 outcome = committing.commit(work, head, written_by(*request.writers), plan.parts, invocation)
             except Overtaken as error:
-                overtaken += 1
-                if overtaken < _ATTEMPTS:
+                times_overtaken += 1
+                if times_overtaken < _ATTEMPTS:
                     continue
                 advice = "Try again, or name the other files: -- PATH"
                 raise CheckoutError(f"{error}. Nothing was committed. {advice}") from None
@@ -195,6 +197,7 @@ def _check_whole_turns(work: TurnWork, pathspecs: Sequence[str], plan: commit_pl
     if gaps.moved:
         moves = [f"from {repo_paths.show(move.path)} to {repo_paths.show(move.destination)}" for move in gaps.moved]
         detail = f"a later change has moved a part of the chosen turns {texts.few(moves)}. Nothing was committed"
+        # A mover that is not one of the agent's turns gets the number 0.
         numbers = sorted({turn_number(mover.name) for move in gaps.moved for mover in move.movers})
         if not all(numbers):
             fix = "Leave out --turn to commit all of the agent's work, or name only the other files"
