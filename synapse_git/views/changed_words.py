@@ -88,14 +88,14 @@ def _compare(old: list[str], new: list[str]) -> _Comparison:
     common = 0
     for kind, old_start, old_end, new_start, new_end in SequenceMatcher(None, old, new, autojunk=False).get_opcodes():
         if kind == "equal":
-            common += _letters(old[old_start:old_end])
+            common += _count_non_blank(old[old_start:old_end])
         else:
             _mark(removed, old, old_start, old_end)
             _mark(added, new, new_start, new_end)
-    return _Comparison(2 * common / max(_letters(old) + _letters(new), 1), removed, added)
+    return _Comparison(2 * common / max(_count_non_blank(old) + _count_non_blank(new), 1), removed, added)
 
 
-def _letters(tokens: list[str]) -> int:
+def _count_non_blank(tokens: list[str]) -> int:
     """Count the non-blank characters. Blanks are skipped, because equal indentation does not make two lines similar."""
     return sum(len(token.strip()) for token in tokens)
 

@@ -63,9 +63,12 @@ class CommittedTurns:
         Return an empty list if any of the turn's changes may still be waiting to be committed.
         """
         changes: list[tuple[str, tuple[Blob, Blob]]] = []
+        # A "part" is what the turn changed in one checkout. `not_kept` are files whose versions the history lacks, and
+        # `work.file` is true for a file with uncommitted changes.
         for part in summary.parts:
             if part.root != self._work.tree.root or any(map(self._work.file, part.not_kept)):
                 return []
+            # Each item of `sides` is one patch, and maps each path to its old and new version.
             for sides in part.sides:
                 changes += sides.items()
         if any(self._is_left_to_commit(path, *sides) for path, sides in changes):
@@ -90,6 +93,7 @@ class CommittedTurns:
         for stored in self._work.store.entries_naming(turn.agent, turn.start, turn.end):
             is_here = stored.worktree == self._work.worktree
             if is_here and stored.path not in bases and stored.entry.at_head is not None:
+                # `at_head` is "MODE BLOB", and has no blob if HEAD lacked the file.
                 mode, _, blob = stored.entry.at_head.partition(" ")
                 entry = TreeEntry(int(mode, 8), blob) if blob else None
                 bases[stored.path] = self._versions.load(VersionRef.of_git(stored.path, entry))

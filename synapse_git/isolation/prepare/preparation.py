@@ -81,6 +81,7 @@ class Preparation:
             self._notes += self._notes_on(layer)
         if left_out := self.left_out():
             self._notes.append(ignored_files.left_out_note(left_out))
+        # Warn about anything that would make commands in the worktree use the original checkout.
         self._notes += leads_back.warnings(self._original, self._root, self._env)
         if names := variables.leading_back(self._env, self._relocation):
             shown = texts.few([*map(repo_paths.show, names)])
@@ -108,18 +109,24 @@ class Preparation:
         return variables.relocated(self._env, self._relocation.with_moves(moves))
 
     def _carry_layer(self, prefix: str, differing: Collection[str], staged: str) -> None:
+        """Copy one repository's environment by way of the directory ``staged``, and recurse into its submodules."""
         original, root = (f"{top}/{prefix}".rstrip("/") for top in (self._original, self._root))
         environment = ignored_files.environment(original, self._env)
         if not prefix:
+            # If a virtualenv outside the worktree imports from the original, the worktree may need a `.venv` of its
+            # own.
             environment = missing.with_active_virtualenv(environment, original, root, self._env)
         self._layers.append(_Layer(original, root, prefix, environment))
+        # `carried` lists all paths to copy. Those that the worktree already has are left as they are.
         kept = {path for path in environment.carried if not staging.is_free(root, path)}
         self.kept += [prefix + path for path in sorted(kept)]
+        # Leave out files that were compiled from a differing source, since they would not match the worktree's.
         wanted, notes = foreign_output.without_compiled(original, environment, differing, kept)
         carrier = Carrier(original, root, wanted, self._relocation, self._progress)
         notes += carrier.carry(staged, kept)
         arrived = self._publish(staged, root, [path for path in wanted.carried if path not in kept])
         self.copied += [prefix + path for path in arrived]
+        # The carrier rewrites paths in some files. Record those files, so that they do not count as somebody's work.
         prepared_state.remember_rewritten(self._root, [prefix + path for path in carrier.rewritten if path in arrived])
         notes += lock_files.notes(original, wanted, arrived, differing)
         self._notes += [f"in {repo_paths.show(prefix.rstrip('/'))}: {note}" if prefix else note for note in notes]
@@ -127,8 +134,8 @@ class Preparation:
             mirror.make_empty(staged)
             if self._fill(original, root, prefix, submodule, staged):
                 mirror.make_empty(staged)
-                inner = differences.between(f"{original}/{submodule.path}", f"{root}/{submodule.path}")
-                self._carry_layer(f"{prefix}{submodule.path}/", inner, staged)
+                differing_inside = differences.between(f"{original}/{submodule.path}", f"{root}/{submodule.path}")
+                self._carry_layer(f"{prefix}{submodule.path}/", differing_inside, staged)
 
     def _publish(self, staged: str, root: str, paths: list[str]) -> list[str]:
         """Move ``paths`` from the staging directory into ``root``, and return the paths that were moved."""

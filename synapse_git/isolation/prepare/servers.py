@@ -13,7 +13,9 @@ from contextlib import suppress
 from synapse_git.base import files
 from synapse_git.repo import git
 
+# A file with one of these names counts as a server, whatever it contains.
 _LAUNCHERS = ("manage.py", "Procfile", "Procfile.dev", "artisan", "config.ru")
+# These files are searched for a command that starts a server.
 _WITH_COMMANDS = ("package.json", "Makefile", "justfile", "Justfile", "pyproject.toml", "Taskfile.yml")
 # Matches commands that start a server, such as `next dev`, `flask run`, `uvicorn app:app` or `node server.js`.
 _SERVER_COMMAND = re.compile(

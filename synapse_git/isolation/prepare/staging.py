@@ -78,6 +78,7 @@ def publish(staged: str, root: str, path: str) -> bool:
     os.makedirs(os.path.dirname(target), exist_ok=True)
     if not mirror.is_directory(source):
         return file_system.rename_if_free(source, target)
+    # The target holds only caches (see `is_free`). Move them into the new directory, which leaves the target empty.
     if mirror.is_directory(target):
         for cache in mirror.CACHES.intersection(os.listdir(target)):
             os.rename(f"{target}/{cache}", f"{source}/{cache}")

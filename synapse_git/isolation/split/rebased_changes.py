@@ -18,6 +18,7 @@ def content_on(commit: str, work: Work, file: FileWork, content: bytes | None) -
     base, other = file.base, index.file_at(work.tree, commit, file.path)
     if not (base and other and content) or base.mode != other.mode or not stat.S_ISREG(base.mode):
         return None
+    # `stored` is set if Git would store other content than is on disk, as when it converts line endings.
     is_converted = bool(file.state.stored)
     ours = content.replace(b"\r\n", b"\n") if is_converted else content
     earlier = work.tree.objects.read(base.id, HISTORY_MAX_FILE_BYTES)
@@ -27,4 +28,5 @@ def content_on(commit: str, work: Work, file: FileWork, content: bytes | None) -
     merged = file_merge.merge(work.tree, base=earlier, ours=ours, theirs=theirs)
     if merged is None:
         return None
+    # Give the result the line endings of `content`. The first candidate is the likeliest, and size 0 means unknown.
     return line_ends.candidates(merged, content, size=0)[0] if is_converted else merged

@@ -39,6 +39,8 @@ def commits_along(root: str, verb: str) -> str:
     """
     git_dir = checkout.at(root)
     common_dir, ref, tip = refs.common_dir(git_dir), LOCAL + refs.branch(git_dir), refs.head(git_dir)
+    # The "mainline" is the long-lived branch, such as main, that the new branch is based on. `published` is its
+    # remote-tracking ref, or its local ref if it has no other.
     mainline = bases.read(common_dir).of(ref, tip).line
     base = mainline.published
     commits = inherited_commits.unmerged(common_dir, ref, tip, base.name, base.commit)

@@ -110,8 +110,10 @@ class Split:
         here, request = self.caller.checkout, self.request
         worktree = NewWorktree(here, request.branch, request.writer, request.start, request.at)
         worktree.check_branch()
+        # Refuse while a Git operation, such as a rebase or merge, is unfinished.
         committing.check_possible(self.work.tree)
         commit = worktree.first_commit()
+        # When an agent runs `split`, the user's corrections of the writer's lines count as the writer's, and move too.
         if request.agent:
             self.work.take_corrections(written_by(request.writer))
         self._check_movable(commit)
@@ -132,9 +134,9 @@ class Split:
         notes += [*outcome.notes, *self._notes_on_what_stays(), *preparation.finish()]
         if excluded := location.exclude(here, root):
             notes.append(excluded)
-        along = "" if request.start else start_point.commits_along(root, "split")
-        notes += self._run_step(root, preparation)
-        return outcome._replace(notes=notes, along=along)
+        note_on_commits = "" if request.start else start_point.commits_along(root, "split")
+        notes += self._run_setup_command(root, preparation)
+        return outcome._replace(notes=notes, along=note_on_commits)
 
     def _check_movable(self, commit: str) -> None:
         work, request = self.work, self.request
@@ -157,6 +159,7 @@ class Split:
         moved = commit_plan.plan(self.work, commit_plan.CommitSpec([self.request.writer]))
         yield from adjustments.notes(moved.parts, written_by(self.request.writer), "the worktree")
         staying = undo_plan.plan(self.work, undo_request.UndoRequest(self.request.writer))
+        # `cuts` are the files that a plan has checked for dependencies between the two parts.
         if paths := {*unchecked.paths(moved.cuts), *unchecked.paths(staying.cuts)}:
             yield unchecked.note(sorted(paths))
 
@@ -166,6 +169,8 @@ class Split:
         Return its root and `Preparation`.
         """
         original = self.work.tree.root
+        # Collect the files that will differ between the two checkouts: those with other writers' changes, and those in
+        # which the first commit differs from HEAD. Output that was compiled from them is not copied.
         differing = foreign_output.of_others(self.work.files(), written_by(self.request.writer))
         differing |= differences.of_commits(original, "HEAD", commit)
         try:
@@ -199,6 +204,7 @@ class Split:
                 self._roll_back(worktree)
             raise
         except HubUnreachable as error:
+            # The hub may have died in the middle of the move. Clean up after its writes to files and to Git's index.
             with suppress(CheckoutError, OSError):
                 replacing.clean_up(work.store.folder, _CLEAN_UP_PATIENCE_S)
                 index.repair(work.tree, _CLEAN_UP_PATIENCE_S)
@@ -219,12 +225,13 @@ class Split:
             self.say(f"note: the branch {texts.safe(self.request.branch)} could not be removed again: {error}")
 
     def _notes_on_what_stays(self) -> Iterator[str]:
+        # A change is "uncertain" if it may be somebody else's. `name` is then like `claude-1 or you`.
         for name, paths in self.work.uncertain([self.request.writer]).items():
             yield f"the changes in {_listed(paths)} that {texts.safe(name)} made stay here"
         if submodules := self.work.submodules_with(written_by(self.request.writer)):
             yield f"the changes in the submodule {_listed(submodules)} stay here"
 
-    def _run_step(self, root: str, preparation: Preparation) -> Iterator[str]:
+    def _run_setup_command(self, root: str, preparation: Preparation) -> Iterator[str]:
         """Run the project's setup command, and yield a note if it fails. The changes have already moved by now."""
         try:
             step = project_step.command(root)

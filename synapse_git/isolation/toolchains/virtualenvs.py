@@ -31,6 +31,7 @@ _CONFIGURATION = "pyvenv.cfg"
 # The .pth file that sets a thin virtualenv's search path. Python reads .pth files in the order of their names. This
 # file must come first, because the other files may import from the original's packages.
 _SEARCH_PATH = "00-synapse-git.pth"
+# The file in a new virtualenv that records from which state of the original it was made.
 STAMP = ".synapse-git-stamp"
 _MAX_SCRIPT_BYTES = 1 << 18
 _MAX_STAMP_BYTES = 1 << 20
@@ -75,6 +76,8 @@ def make(
         for_uv: treat the virtualenv as managed by uv, although it is not beside a ``uv.lock``.
     """
     real, new = os.path.realpath(original), place.built_at
+    # A `Relocation` maps old paths to new ones. `sources` leaves paths inside the original virtualenv as they are,
+    # since a thin virtualenv imports from there. `moved` redirects those paths to the new virtualenv too.
     sources = sources.with_moves({original: original, real: real})
     moved = sources.with_moves(dict.fromkeys([original, real, *_own_spellings(real)], place.path))
     is_whole = for_uv or _is_managed_by_uv(original)
@@ -124,6 +127,7 @@ def _is_current(original: str, new: str, stamp: bytes, contents: _Contents, *, i
     except OSError:
         return False
     expected = [_CONFIGURATION, *contents.files, *contents.links, *(f"bin/{name}" for name in _programs(original))]
+    # `snapshots` lists the projects that were installed from a directory as non-editable.
     if not all(os.path.lexists(f"{new}/{path}") for path in expected) or editable_installs.snapshots(new):
         return False
     installed = _versions(new)
