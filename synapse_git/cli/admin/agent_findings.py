@@ -1,7 +1,7 @@
 """The part of `doctor` that checks whether our hooks would run in each coding agent, such as Claude Code.
 
 The hooks can be installed in the agent's settings for one checkout, or in those for the user. These are the two
-"scopes".
+"scopes". The first argument of a `Diagnosis` is True for a passed check, False for an error, and None for a remark.
 """
 
 from __future__ import annotations
@@ -22,7 +22,8 @@ from synapse_hooks.agents.configuration import Configuration
 from synapse_hooks.agents.install import CHECKOUT, USER, is_present, plugin_hooks, plugin_path, run_verb
 from synapse_hooks.git import hook_config
 
-# What `agents status` reports of one agent in one scope.
+# What `agents status` reports of one agent in one scope. "found" is true if the agent's program is on PATH. "plugin" is
+# true if the hooks come from our plugin, rather than from entries in the agent's settings.
 Status = Mapping[str, Any]
 
 
@@ -103,6 +104,8 @@ def _check_newer_events(status: Status, directory: str, env: Mapping[str, str]) 
         is_missing = event in hooks.missing_newer_events()
         is_too_old = event in newer_events.unknown_to(PROGRAMS[name], env)
         version = ".".join(map(str, newer.since))
+        # `without` says what goes wrong without this hook. `is_gap` is true if uncommitted changes are then
+        # unprotected.
         unchecked = f"{title(name)}: {newer.without}, since the hook {event} is missing"
         if is_missing and is_too_old:
             fix = f"update {title(name)} to {version} or later, then: {command}"
@@ -122,6 +125,7 @@ def _without_hooks(name: str, statuses: Sequence[Status], directory: str, env: M
     is_here = is_present(name, env)
     is_set_up = is_here and setup_scope.covers_agent(env, name)
     for status in statuses:
+        # Skip the user's settings for an agent that is no longer on this machine.
         if Configuration(name, status["file"], env).was_installed and (is_here or status["scope"] != USER):
             what = f"{title(name)} would not be stopped: its hooks are gone from {status['file']}"
             fix = "synapse-git setup" if is_set_up else _install_command(status)

@@ -65,6 +65,7 @@ def uninstall(context: Context, which: tuple[str, ...], place: str | None) -> No
     _change(context, "uninstall", which, place)
     if place == "user":
         setup_scope.leave_out_agents(context.env, which)
+    # In such an agent, a hook waits in the background to wake it with a comment from the user. Stop those hooks.
     if any(PROGRAMS[name].waits_after for name in which):
         here = context.checkout_if_any if place != "user" else None
         waiting_hooks.dismiss(context.hub, [here.root] if here else None)

@@ -70,6 +70,7 @@ def install(context: Context, strict: bool) -> None:
 def guard_repository(context: Context, here: Checkout, *, strict: bool = False, agent: str = "") -> dict[str, Any]:
     """Install the Git hooks and register the worktrees. Returns the installer's report. Raises: SynapseError."""
     report = in_submodules_too(context, here, partial(git_hooks.install, strict=strict))
+    # Delete any stored reason for `setup` to leave this repository alone, such as an earlier `uninstall`.
     setup_scope.mark(context.env, here.outer.common_dir, None)
     _choose_hub(context, here)
     worktree_setup.remember_git_config(context, here)
@@ -152,6 +153,7 @@ def other_sides(here: Checkout) -> list[str]:
 
     Raises: CheckoutError.
     """
+    # A "binding" records a hub that grants this repository's claims. `own` is this installation's binding.
     own = checkout_ids.read(here.outer.common_dir)
     others = [bound.state or bound.socket for bound in checkout_ids.bindings(here.outer.common_dir) if bound != own]
     return [
@@ -168,6 +170,7 @@ def _choose_hub(context: Context, here: Checkout) -> None:
     """
     common_dir = here.outer.common_dir
     try:
+        # `context.hub` is the environment that selects the hub on record for this repository.
         hub = context.hub
         hub_id = hub_client.query(hub, "/v2/health").document["hub_id"]
     except (AnotherHub, CheckoutError) as error:

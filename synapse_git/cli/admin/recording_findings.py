@@ -35,6 +35,8 @@ def find(context: Context, known: Sequence[Mapping[str, Any]], near: Collection[
     here = context.checkout_if_any
     for worktree in known:
         root, watch = repo_paths.from_wire(worktree["root"]), worktree["watch"]
+        # "watch" is the state of the hub's file watcher. "layers" are the kinds of protection installed in the
+        # worktree.
         is_used = worktree["agents"] or watch["reason"] or (here and here.outer.root == root)
         faults = []
         if is_used and worktree_setup.GUARD in worktree["layers"] and os.path.lexists(f"{root}/.git"):
@@ -98,6 +100,7 @@ def _failing_filter(context: Context, root: str, driver: str, complaint: str) ->
         f"the hub cannot run the filter {texts.safe(driver)} in {root}, so its files are copied, "
         f"but cannot be compared or undone: {texts.safe(complaint)}"
     )
+    # The hub omits the entries of PATH that are relative or inside a checkout.
     hubs_env = {**context.env, "PATH": trusted_programs.search_path(context.env)}
     if driver not in clean_filters.failing(root, hubs_env):
         return _cured_by_restart(context, what)
@@ -114,6 +117,7 @@ def _cured_by_restart(context: Context, what: str) -> Diagnosis:
 
 def _watcher(root: str, watch: Mapping[str, Any], *, has_agents: bool) -> Iterator[Diagnosis]:
     """Report the state of the hub's file watcher in a checkout, and whether it fails to back up uncommitted changes."""
+    # "copies" is the reason why the hub keeps no copies of the files, or '' if it does keep them.
     if watch["copies"]:
         what = f"unfinished work in {root} could not be recovered if it were lost: {watch['copies']}"
         yield Diagnosis(None, what, gap="some work has no copy")

@@ -55,6 +55,7 @@ def refused_commit(context: Context, here: Checkout | None) -> str:
 
     Raises: SynapseError, if the test could not run.
     """
+    # `context.hub` is the environment that selects this checkout's hub (the background server that grants claims).
     env = git.scrubbed(context.hub)
     env.pop("SYNAPSE_OVERRIDE", None)
     with scratch_directory("doctor") as directory:
@@ -86,6 +87,7 @@ def _worktree(directory: str, here: Checkout, env: Mapping[str, str]) -> Iterato
 
 def _commit_claimed_file(context: Context, root: str, env: Mapping[str, str]) -> str:
     """Claim a new file as one agent, and commit it as another. Return what went wrong, or '' if that is refused."""
+    # One random name serves as the agent, the task and the file. `PROOF` is the prefix reserved for this test.
     holder = path = f"{PROOF}{os.urandom(4).hex()}"
     scratch = checkout.find(root, context.env)
     task = {"task_id": holder, "agent": holder, "namespace": scratch.namespace(create=True)}

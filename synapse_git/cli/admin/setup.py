@@ -35,6 +35,7 @@ def setup(context: Context, yes: bool) -> int:
       synapse-git uninstall        # leave this repository alone
       synapse-git uninstall --all  # remove the guard everywhere
     """
+    # Refuse if this program runs from a temporary cache, as under `uvx`.
     check_it_stays(context.env)
     env = context.env
     names = [name for name in PROGRAMS if is_present(name, env)]
@@ -60,6 +61,7 @@ def setup(context: Context, yes: bool) -> int:
             lines.append(f"{name}: no hooks: {error}")
             continue
         installed.append(report)
+        # The hooks were written, but the agent will not run them.
         if agent_setup.is_ignored(report):
             failed.append({"name": name, "error": report["note"]})
         lines.append(f"{name}: {agent_setup.describe_installation(report)}")
