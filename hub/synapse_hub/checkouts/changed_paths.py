@@ -65,6 +65,7 @@ def staged(env: Mapping[str, str], merged: Sequence[str]) -> ChangedPaths:
     """
     processes = [git.GitProcess([*_STAGED, parent, "--"], env) for parent in ("HEAD", *merged)]
     answers = [process.finish() for process in processes]
+    # Each answer is an exit status, the output and an error text.
     if answers[0][0] and not _resolved(env, "HEAD"):
         answers[0] = git.ask([*_STAGED, empty_tree(env), "--"], env)  # before the first commit everything is new
     paths, *others = [_split(_output(*answer)) for answer in answers]
@@ -115,16 +116,17 @@ def brought_in(env: Mapping[str, str], here: Checkout, ref: str, old: str, new: 
     Raises:
         CheckoutError: Git cannot tell.
     """
+    # Select the commits that no reference or reflog reaches yet, and that were not just fetched.
     new_commits = [new, "--not", "--all", "--reflog", *_fetched(here)]
     if not _output(*commit_lists.start(git.Access(env), *new_commits, missing="skip", limit=1).finish()):
         return ChangedPaths([], [])
-    in_tree, in_shared = (
+    in_checkout, in_shared = (
         _changed_by_commits(merge_option, new_commits, env) for merge_option in (_DIFF_EACH_PARENT, _DIFF_ALL_PARENTS)
     )
     old = old or _resolved(env, ref + "^{commit}")
     dropped = _changed_by_commits(_DIFF_ALL_PARENTS, [old, "--not", new], env) if old else frozenset[str]()
     differing = frozenset(between(env, old or empty_tree(env), new))
-    return ChangedPaths(sorted(differing & (in_tree | dropped)), sorted(differing & (in_shared | dropped)))
+    return ChangedPaths(sorted(differing & (in_checkout | dropped)), sorted(differing & (in_shared | dropped)))
 
 
 def pushed(env: Mapping[str, str], tips: Sequence[str], known: Sequence[str], remote: str) -> list[str]:
@@ -192,6 +194,7 @@ def conflicted(directory: str) -> frozenset[str]:
 
 def in_tree(paths: Sequence[str], here: Checkout) -> list[str]:
     """Convert ``paths`` to the spelling that claims use in the checkout ``here``. Keep their number and order."""
+    # A submodule has a `prefix`, which is its path in the outer checkout.
     if not paths or not (here.prefix or here.folds()):
         return list(paths)
     prefix = f"{here.prefix}/" if here.prefix else ""

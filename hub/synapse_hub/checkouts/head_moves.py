@@ -212,6 +212,7 @@ def _count_new(recent: Sequence[refs.LogEntry], known: Sequence[refs.LogEntry]) 
 
     Both lists are newest first, and either may have lost old entries.
     """
+    # Without any known entries, all of `recent` is new.
     for count in range(len(recent) if known else 0):
         rest = iter(known)
         # The old part of `recent` begins where its next three entries all occur in `known`, in the same order. They

@@ -81,6 +81,7 @@ class ResetReverts:
         head, parent = refs.head(here.git_dir), git.commit_id(here.root, target)
         if not head or not parent:
             return None
+        # The reset is not in the reflog yet, so examine it as if it had happened.
         if parent != head:
             resets.append(_examine(here, ReflogMove(head, parent, _RESET + target)))
         changed = changed_paths.staged_since(env, parent)
@@ -133,6 +134,7 @@ def _examine(here: Checkout, move: ReflogMove) -> _Reset:
         return harmless
     env = _git_env(here)
     merge_base = ancestry.merge_base(git.Access(env), move.old, move.new, missing="empty")
+    # The reset brings in nothing if the histories are unrelated, or if it goes back to an ancestor.
     if merge_base in ("", move.new) or _was_made_on_this_branch(here, move.new):
         return harmless
     return _Reset(move, merge_base, frozenset(changed_paths.between(env, merge_base, move.new)))

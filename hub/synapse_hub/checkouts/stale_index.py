@@ -82,6 +82,7 @@ def reverted(root: str, git_dir: str, env: Mapping[str, str]) -> Stale | None:
     if not move or not moved:
         return None
     unlike_head = changed_paths.staged_since(env, "HEAD")
+    # These files have changed in the move, and are still staged as they were before it.
     outdated = sorted(moved & unlike_head - changed_paths.staged_since(env, move.old))
     arguments = ["-C", root, "ls-files", "-z", "--modified", "--others", "--", *uncommitted.specs(outdated)]
     unlike_disk = set(repo_paths.from_bytes(git.run(arguments, env)).split("\0")) if outdated else set()
@@ -113,6 +114,7 @@ def _move_bypassing_index(git_dir: str) -> _Move | None:
         f"{git_dir}/logs/HEAD",
         f"{shared}/reftable/tables.list",
     )
+    # The move's time is taken from the newest reflog file. An id of all zeros means that there was no earlier commit.
     return _Move(old, max(map(files.written_at, logs))) if old.strip("0") else None
 
 
@@ -137,6 +139,7 @@ def _forget_if_caught_up(git_dir: str, *, pending: bool = False) -> None:
         if not move or (pending and move.old == refs.head(git_dir)):
             return
         moved = _moved_paths(move.old, env)
+        # The index has caught up if it no longer has the old version of any moved file.
         if not moved or moved <= changed_paths.staged_since(env, move.old):
             os.unlink(f"{git_dir}/{_NOTE}")
 

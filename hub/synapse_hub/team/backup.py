@@ -74,6 +74,7 @@ def restore(directory: str, source: str, journal: str, last_seq: LastSeq) -> dic
     result = export_and_repair.import_journal(directory, source)
     for name in _FILES:
         if name in saved:
+            # Save the present file in `result["kept"]`, the directory in which the old journal was backed up.
             with suppress(FileNotFoundError):
                 shutil.copyfile(os.path.join(directory, name), os.path.join(result["kept"], name))
             files.write(os.path.join(directory, name), saved[name], 0o600)
@@ -82,6 +83,7 @@ def restore(directory: str, source: str, journal: str, last_seq: LastSeq) -> dic
     settings = _present_settings(directory)
     missing = [name for name in result.pop("teams") if name not in settings.namespaces]
     team = None
+    # `saved` is empty if the hub has kept its present settings.
     if has_team and saved and settings.id:
         team = {"id": settings.id, "listen": str(settings.listen or ""), "peers": sorted(settings.peers)}
     return result | {"team": team, "missing_teams": missing}
@@ -100,6 +102,7 @@ def _settings_for_plain_import(directory: str, source: str, journal: str, last_s
             raise ArchiveError("--journal needs a backup of a team, as from: synapse-git hub export FILE --with-key")
         settings = replace(settings, journal="" if journal == _IN_A_FILE else journal)
         contents[hub_config.NAME] = hub_config.render(settings).encode()
+    # `settings.journal` is the URL of a PostgreSQL database, or '' if the journal is a local file.
     if settings.journal:
         # An import without a source repairs this hub's own copy of the journal, and keeps its intact part. So only the
         # database's events after that part would be lost.

@@ -69,7 +69,7 @@ class Contact:
         return reply
 
     def note_heard(self, peer: str) -> None:
-        """End the outage of ``peer``, since it has answered or its feed has sent something."""
+        """End the outage of ``peer``, since it has answered or its feed (its stream of changes) has sent something."""
         self._outages.pop(peer, None)
         if answered := self._next_answers.pop(peer, None):
             answered.set()

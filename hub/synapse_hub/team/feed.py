@@ -160,6 +160,8 @@ class Feed:
             while not self._closed and peer in self._team.peers:
                 wakeup.clear()
                 self._outlines.log_changes()
+                # Outlines are not urgent, so the streams take turns to send them. The pacer sets `wakeup` when this
+                # stream's turn comes.
                 with_outlines = self._outlines.has_updates(listener.outlines) and self._pacer.take_turn(wakeup)
                 lines = self.batch(peer, listener, with_outlines=with_outlines)
                 while page := _next_page(lines):
@@ -202,6 +204,7 @@ class Feed:
             if previous_sharing and previous_sharing.file is self._team.settings
             else self._sharing(peer)
         )
+        # `changed` has the keys of the claims to send. None means that the peer needs all claims.
         if listener.scope == sharing.scope:
             changed = self._claims.changed(listener.seq, state)
         else:
@@ -212,11 +215,12 @@ class Feed:
             yield encode_line(FeedStart(self._hub.hub_id, state.seq, clock, resumed=changed is not None))
             listener.letters = 0
         for key in state.claims if changed is None else changed:
+            # `key[0]` is the claim's namespace. The keys of `edits` are the namespaces that this peer gets.
             if key[0] in sharing.edits:
                 yield self._claims.line(peer, key, state)
-        for letter in self._claims.letters(peer, state, listener.letters):
-            listener.letters = letter.seq
-            yield encode_line(letter)
+        for message in self._claims.letters(peer, state, listener.letters):
+            listener.letters = message.seq
+            yield encode_line(message)
         updates = self._outlines.member_lists(sharing.edits, listener.outlines)
         if with_outlines:
             updates += self._outlines.updates(peer, sharing.edits, listener.outlines)
