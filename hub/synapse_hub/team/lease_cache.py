@@ -105,6 +105,8 @@ class ClaimIndex:
         self._me = me
         self.by_task: dict[TaskKey, CachedClaim] = {}
         self.own: dict[TaskKey, Claim] = {}
+        # The tasks that claim each path. A "tree" is where a claim counts: in one checkout, or in all checkouts of a
+        # namespace.
         self._by_path: dict[tuple[TreeKey, str], dict[TaskKey, None]] = {}
         # For each directory, how many paths beneath it are claimed.
         self._beneath = Counter[tuple[TreeKey, str]]()
@@ -141,6 +143,7 @@ class ClaimIndex:
 
     def has_beneath(self, namespace: str, worktree: str, path: str) -> bool:
         """Return true if anything inside the directory ``path`` is claimed."""
+        # Look both in `worktree` and among the claims that count in all worktrees, whose label is ''.
         tree_paths = ((tree_key(namespace, label), comparable(label, [path])[0]) for label in (worktree, ""))
         return any(tree_path in self._beneath for tree_path in tree_paths)
 
@@ -192,6 +195,7 @@ class OwnerClaims:
 
     def __init__(self, me: str, started: ClockReading) -> None:
         self._me = me
+        # Until this time, a request of the previous process may still reach the owner.
         self._trusted_from = started.after(IN_FLIGHT_SECONDS)
         self._index = ClaimIndex(me)
         # The feed has sent all changes up to the owner's event `_seq`, and was current at `_feed_current_at`.
@@ -202,6 +206,7 @@ class OwnerClaims:
         # Commands without an answer, by task and idempotency key.
         self._open: dict[TaskKey, dict[str, _Unanswered]] = {}
         self._was_dismissed = False
+        # The id of the owner's journal, or '' before the first snapshot.
         self.hub_id = ""
 
     def __len__(self) -> int:
@@ -268,6 +273,7 @@ class OwnerClaims:
         """
         for cached in changes:
             known = self._index.by_task.get(cached.key)
+            # Keep an entry that comes from an answer which is newer than this batch.
             if known is None or known.seq <= seq:
                 self._index.put(cached) if cached.claim else self._index.drop(cached.key)
         self._seq, self._feed_current_at = seq, at
@@ -363,6 +369,7 @@ class OwnerClaims:
         # An unanswered command may have changed the lease, unless it is another agent's waiting claim.
         if any(command.waiter in ("", claim.owner) for command in unanswered):
             return False
+        # Once the feed has caught up with the entry, each batch confirms the lease. Until then, only the answer does.
         confirmed_at = self._feed_current_at if cached.seq <= self._seq else cached.at
         # A request from before this hub's restart can reach the owner until `_trusted_from`, and change the lease. So a
         # confirmation from before that time proves nothing.

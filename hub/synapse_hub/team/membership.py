@@ -78,11 +78,13 @@ def owner_of(namespace: str, file: HubFile | None, problem: str, team: Team) -> 
         problem: the error from reading hub.toml, or ''.
         team: what the journal records about teams.
     """
+    # A `local:` namespace never leaves this machine.
     if not namespace or namespace.startswith("local:"):
         return Ownership("local")
     recorded = team.governed.get(namespace)
     if recorded is not None and recorded.contested_by:
         return Ownership("contested", recorded.owner, contested_refusal(namespace, recorded))
+    # This hub is transferring the namespace, and has frozen its claims until the new owner confirms.
     if recorded is not None and recorded.handing_over:
         return Ownership("ungoverned", recorded.owner, transfer_refusal(namespace, recorded))
     if file is not None and (entry := file.namespaces.get(namespace)) is not None:
@@ -207,6 +209,7 @@ class Membership:
         entries = dict(file.namespaces)
         for name, known in self._hub.state.team.governed.items():
             entry = entries.get(name)
+            # The term counts how often the namespace has changed owners, so the higher term is the newer one.
             if entry is None or entry.term >= known.term or entry.owner == known.owner:
                 continue
             if known.mine or known.owner in file.peers:
@@ -231,6 +234,7 @@ class Membership:
         last_urls = self.urls
         while self.owners:
             await asyncio.sleep(_STANDBY_POLL_S)
+            # `behind` means that another hub may be the leader.
             if not self._hub.behind:
                 with suppress(StoreError):  # `sync_with_standbys` logs it
                     await asyncio.to_thread(self.owners.refresh)
@@ -395,6 +399,7 @@ class Membership:
     def resolve(self, namespace: str) -> Ownership:
         """Find the hub that grants in ``namespace``. Spec: INV-MH-1."""
         ownership = owner_of(namespace, self.file, self.problem, self._hub.state.team)
+        # An owner whose journal was put back to an older state has forgotten claims, and must not grant any.
         if ownership.kind == "local" and ownership.owner and (refusal := self.rollback.refusal(self.id)):
             return Ownership("ungoverned", ownership.owner, refusal)
         return ownership
@@ -464,6 +469,7 @@ class Membership:
         A hub of the same name would be confused with that agent.
         """
         for claim in self._hub.state.claims.values():
+            # `peer_of` returns '' if the claim was requested on this machine.
             if claim.owner.partition("/")[0] == name and not peer_of(claim.principal):
                 return True
         return False
