@@ -99,10 +99,11 @@ class RollbackCheck:
     def _journal_reaches(self, stamp: Stamp) -> bool:
         """Return true unless the stamp names an event that this journal should have, but lacks."""
         mark = self._hub.mark
+        # A stamp of another journal, or from before an import or repair, proves nothing.
         if stamp.hub_id != mark.hub_id[:_ID_DIGITS] or stamp.incarnation < mark.incarnation:
             return True
         # If an earlier process issued the stamp, its event must already have been in the journal when this process
-        # began to grant claims.
+        # began to grant claims. `began_at` is the number of the last event at that time.
         last_seq = self._hub.state.seq if stamp.life == self._life else self._hub.began_at
         # Compare event numbers, which rise with each import. The incarnation may fail to rise if an old backup is
         # restored on a new disk.

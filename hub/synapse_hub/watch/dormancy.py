@@ -1,8 +1,9 @@
 """Stop watching worktrees that nobody uses, and resume when they are needed.
 
 A worktree that is not watched is "dormant", and has no `WatchedCheckout`. Asking the repository for its
-`WatchedCheckout` wakes the worktree, and the first sync then scans all files. So a check never relies on what was
-recorded before the worktree became dormant. Dormant worktrees are also "inspected" periodically, to find changed files.
+`WatchedCheckout` wakes the worktree. The first "sync", which records all changes up to that moment in the edit history,
+then scans all files. So a check never relies on what was recorded before the worktree became dormant. Dormant worktrees
+are also "inspected" periodically, to find changed files.
 """
 
 from __future__ import annotations
@@ -125,6 +126,7 @@ class Dormancy:
             # The git dir is gone, so Git has forgotten the worktree. Make its inspection due at once.
             if not git_stamp:
                 worktree.inspected_at = 0.0
+            # A worktree is "unused" if Git has done nothing in it for three days, and no operation is unfinished.
             elif not unused_worktrees.is_unused(git_dir):
                 self.forget(worktree.root, git_dir)
 
@@ -181,6 +183,7 @@ class Dormancy:
                 continue
             with suppress(OSError):
                 root = os.path.realpath(checkout.linked(git_dir))
+                # A scratch worktree is one in which `doctor` makes a test commit.
                 if not selection.is_scratch(root) and not self._has_recorded_work(root):
                     self._add_unless_watched(git_dir, _DormantWorktree(root, git_stamp))
         self._known_git_dirs.update(new)
@@ -216,6 +219,7 @@ class Dormancy:
         if not all(map(_is_up_to_date, group)) or self._has_open_call(top.root):
             return
         for watched in group:
+            # Note in the history that the recording has gone on until now.
             watched.heartbeat()
         # A hook calls `note_use` before it asks for the watcher. Checking for use under the lock therefore ensures that
         # a hook never gets a watcher that is being closed.
@@ -279,6 +283,7 @@ class Dormancy:
         try:
             for watched in group:
                 watched.sync()
+                # Remember HEAD, in case the worktree is removed.
                 watched.note_tip()
                 self._repository.publish(watched)
             self._retire(group[0], inspected_at=time.time())
@@ -322,6 +327,7 @@ def _confirm_unchanged(store: Store, root: str, git_dir: str) -> bool:
     known = store.worktree(root, identity and f"wt:{identity}")
     states = store.files(known.id)
     head = refs.head(git_dir)
+    # No file differs from HEAD, so the history should list exactly the ignored files.
     if known.head not in ("", head) or ignored != states.keys():
         return False
     for path, state in states.items():

@@ -34,6 +34,7 @@ class EarlierOwners:
         with suppress(OSError, ValueError, TypeError):
             self._written_at = os.stat(path).st_mtime
             if self._written_at < time.time() - HISTORY_RETENTION_SECONDS:
+                # The `open` below then fails, so nothing is loaded.
                 os.unlink(path)
             with open(path, "rb") as file:
                 self._histories = {worktree: history for _, worktree, history in json.load(file) if worktree}
@@ -41,7 +42,10 @@ class EarlierOwners:
             self._sessions = {_ENDED + one.id: one.name for one in known if one.id}
 
     def owner(self, tree: str, reading: Reading) -> str:
-        """Return the agent that owned this file in the worktree ``tree``, or '' for the user or if unknown."""
+        """Return the agent that owned a file, or '' for the user or if unknown.
+
+        ``tree`` is the worktree's id, and ``reading`` is the file's current state.
+        """
         history = self._histories.get(tree)
         if not history or reading.changed_at > self._written_at + _SAVED_WITHIN_S:
             return ""

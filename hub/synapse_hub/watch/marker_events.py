@@ -39,6 +39,7 @@ class MarkerEvents:
         self.problem = ""
         self._root = os.path.realpath(root)
         self._markers = os.path.realpath(scratch)
+        # The directories of synapse-git and of Jujutsu in the checkout. Their events are dropped.
         self._own_directories = own_directories.beneath(root, os.environ)
         self._wake = wake
         self._condition = threading.Condition()
@@ -61,6 +62,7 @@ class MarkerEvents:
     def take(self) -> set[str] | None:
         """Return the paths touched since the last call, or None if unknown. Call it from one thread at a time."""
         with self._condition:
+            # The root directory was replaced, so begin a new watch.
             if self._running and inode(self._root) != self._root_inode:
                 self._running = False
                 self._stop.set()
