@@ -83,6 +83,7 @@ class ConflictWatch:
             self._polled_at = now
         with self._lock:
             for common_dir, repository in list(self._running.items()):
+                # The findings have a namespace only if the repository shares its changed line ranges with a team.
                 if not repository.findings.namespace and repository.used_at < now - _LINGER_S:
                     self._running.pop(common_dir).close()
                     self.publish(common_dir, Findings())
@@ -123,6 +124,7 @@ class ConflictWatch:
     def team_of(self, here: Checkout) -> str:
         team = self._services.team
         project = here.project() if team.settings.namespaces else None
+        # A team that has not chosen an `edits` setting shares no changed line ranges.
         return project.namespace if project and team.edits(project.namespace) else ""
 
     def machines(self, namespace: str) -> Sequence[Machine]:
@@ -176,6 +178,7 @@ def _by_pair(conflicts: Sequence[Conflict], ids: Mapping[str, str]) -> dict[tupl
     pairs = {}
     for conflict in conflicts:
         ours = ids.get(from_wire(conflict.ours.worktree))
+        # `is_base` means that the other side is the branch into which ours will be merged.
         theirs = "" if conflict.theirs.is_base else ids.get(from_wire(conflict.theirs.worktree))
         if ours and theirs is not None and conflict.certain:
             pairs[min(ours, theirs), max(ours, theirs)] = [from_wire(clash.path) for clash in conflict.certain]

@@ -44,6 +44,7 @@ class RemovedWorktrees:
 
     def run_upkeep(self) -> None:
         """Start a sweep in the background if one is due. This returns at once, even if a disk hangs."""
+        # `behind` means that another hub that shares the journal may be the leader.
         if time.monotonic() >= self._due and not self._services.hub.behind and self._sweeping.acquire(blocking=False):
             self._due = time.monotonic() + _EVERY_S
             in_thread(self._sweep_and_log)

@@ -1,4 +1,4 @@
-"""Carry out `split`, which moves one writer's uncommitted changes to another worktree.
+"""Carry out `split`, which moves the uncommitted changes of one writer (an agent or the user) to another worktree.
 
 This runs in the hub because the hub records both checkouts, and has to hold their locks during the move.
 """
@@ -51,6 +51,7 @@ class Splitting(NamedTuple):
 
 def _check_writer(here: Checkout, work: Work, request: UndoRequest, view: Viewpoint) -> None:
     """Raise `Rejected` if an agent asks to move changes that it has no right to, without the user's approval."""
+    # `actor` is the agent that asks, or '' if the user asks.
     if not request.actor or view.may_act_for(request.writer, here.outer.root):
         return
     work.set_viewpoint(view)
@@ -67,11 +68,13 @@ def _split_in(histories: Histories, here: Checkout, there: Checkout, request: Un
         raise CheckoutError(f"{there.root} is no other worktree of the same repository")
     history = histories.of(here)
     origin, target = history.checkout(here), history.checkout(there)
+    # Always take the two locks in the same order, so that two splits cannot deadlock.
     first, second = sorted((origin, target), key=lambda watched: watched.root)
     viewpoint = Viewpoint(KnownActors(os.environ), request.actor, [request.writer])
     with first.lock, second.lock:
         target.sync(thorough=True)
         origin.sync(thorough=True)
+        # Also record the files whose `stat` data has changed without a file event.
         origin.check_stamps()
         _check_writer(here, Work.of(origin.recorder), request, viewpoint)
         try:

@@ -65,6 +65,8 @@ class Undoing(NamedTuple):
         """
         here, began = self.checkout_at(root), time.time()
         with undo_memory.reporting_shortage() as before_writing:
+            # `actor` is the agent that asks, or '' for the user. If an agent also undoes committed changes, a dry run
+            # first finds the files, so that their claims can be checked.
             if request.actor and request.committed and not (request.dry_run or request.lists_changes):
                 with self._recording(here, "undo") as (recorder, cause_of):
                     planned = undo.undo(recorder, request._replace(dry_run=True), cause_of)
@@ -128,6 +130,7 @@ class Undoing(NamedTuple):
         watched = history.checkout(here)
         with watched.lock:
             watched.sync(thorough=True)
+            # Also record the files whose `stat` data has changed without a file event.
             watched.check_stamps()
             try:
                 yield watched.recorder, partial(history.cause_of, watched)
@@ -140,7 +143,10 @@ class Undoing(NamedTuple):
 
 def _log_undo(store: Store, request: UndoRequest, outcome: UndoResult) -> None:
     """Add the undo to the activity log, and note which turns (an agent's work on one prompt) it undid entirely."""
-    leaves_changes = request.only_sure or any(place.why != "doubtful" for place in outcome.left)
+    # `left` has the changes that stay. A "doubtful" one may be the user's, so it does not make the undo partial.
+    # `only_sure` keeps the changes that are only probably the agent's.
+    leaves_changes = request.only_sure or any(kept.why != "doubtful" for kept in outcome.left)
+    # `outcome.changes` is set if only some changes were chosen.
     whole_turns = () if request.pathspecs or outcome.changes or leaves_changes else tuple(outcome.turns)
     part = _turns_in_words(outcome.turns)
     if part and outcome.changes:

@@ -48,7 +48,7 @@ async def keep_watching(services: Services, histories: Histories, conflicts: Con
             state = _state(histories.watching(root), histories.failures.get(root, ""), services.hub.now())
             services.checkouts.set_watch_state(worktree, state)
         # Also include the team's repositories that are not in use. The team should still see unmerged changes after
-        # their author has left.
+        # their author has left. Only a team that has chosen an `edits` setting shares them.
         in_teams = [entry for entry in guarded if services.team.edits(entry.namespace) and not is_scratch(entry)]
         conflicts.keep({entry.repository for entry in (*used, *in_teams)} - {""})
         await asyncio.sleep(_REST_S)

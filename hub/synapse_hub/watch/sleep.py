@@ -35,6 +35,8 @@ class Sleep:
 
         This does no disk I/O.
         """
+        # A checkout's `version` grows with each recorded change. `are_quiet` means that no agent has an open tool call
+        # or a background job.
         versions = sum(watched.version for watched in self._history.checkouts())
         if versions != self._versions or not self._history.calls.are_quiet() or self._history.store.is_damaged:
             self._versions = versions

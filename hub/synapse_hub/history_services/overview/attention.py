@@ -116,11 +116,13 @@ class Attention:
     def _messages(self) -> list[Item]:
         """Return colleagues' unread messages to the user as items, listed under a repository that is in a team."""
         state = self._hub.state
+        # Messages are dated by the hub's lease clock. Adding this converts their times to the wall clock.
         clock_ahead = time.time() - self._hub.now()
         unread = []
         for mail in state.mail.box(self._person):
             unread.append(UnreadMessage(mail.seq, mail.sent.sender, mail.sent.body, mail.sent.at + clock_ahead))
         for entry in state.worktrees.values():
+            # A `local:` namespace belongs to no team.
             if entry.repository and not entry.namespace.startswith("local:"):
                 return colleague_messages.items(unread, entry.repository)
         return []
@@ -142,6 +144,7 @@ class Attention:
         waits: Sequence[RunningWait],
         at_once: bool,
     ) -> list[Item]:
+        # A `Reader` is the person for whom the items are worded.
         reader = Reader(self._person)
         worktrees = {root: repository for repository, root in worktree_locations.values()}
         sources = {repository: self._source(repository, reader) for repository in set(worktrees.values())}

@@ -103,6 +103,7 @@ class DayTimeline:
                 self._clear_waits(event.owner)
             case ClaimReleased() | ClaimRevoked() | LeaseExpired():
                 self._end(event.key, event.at)
+            # With `moved`, nothing was refused, because the files had already changed.
             case ClaimDenied() | GuardDenied(moved=False, action="edit"):
                 self._clear_waits(event.agent)
                 for holder in event.holders:

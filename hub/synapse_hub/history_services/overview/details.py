@@ -70,6 +70,7 @@ class CheckoutDetails:
     def matters(self) -> bool:
         """True if the checkout has something to show even while nobody is working in it."""
         is_ahead = self.branch is not None and self.branch.ahead and not self.gone
+        # `YOU` is the user. The user's own uncommitted changes do not count.
         return bool(self.losses or self.asking or self.work.keys() - {YOU} or is_ahead)
 
 

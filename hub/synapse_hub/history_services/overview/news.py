@@ -32,9 +32,11 @@ _LONG_PATH = 40
 
 def news(event: Event, reader: Reader) -> News | None:
     """Return a feed entry for the event, or None if the event is of no interest to the user."""
+    # The user is shown as "you", which takes "were".
     was = "were" if reader.is_person(getattr(event, "agent", "")) else "was"
     match event:
-        # The text does not say "refused", because the push went ahead if the policy is only to warn.
+        # `moved` means that nothing was refused, because the files had already changed. The text for a push does not
+        # say "refused", because the push went ahead if the policy is only to warn.
         case GuardDenied(moved=False, action="push"):
             kind, text = (
                 "conflict",
@@ -42,12 +44,14 @@ def news(event: Event, reader: Reader) -> News | None:
             )
         case GuardDenied(action=constants.DECLINED_ACTION):
             kind, text = "refused", f"asked you, and was declined: “{event.reason_text}”"
+        # The event has a `reason_text` if the cause was not a claim.
         case GuardDenied() if event.reason_text:
             kind, text = "refused", f"{was} refused: “{event.reason_text}”"
         case ClaimDenied() | GuardDenied(moved=False) if not _is_in_lock_queue(event):
             kind, text = "refused", _blocked_text(event, reader, was)
         case GuardOverridden():
             kind, text = "override", _override_text(event, reader)
+        # With `may_be_own`, the claim's holder may have made the edit itself.
         case ForeignEditSeen(may_be_own=False) if not _is_allowed_user_edit(event):
             kind, text = (
                 "conflict",
@@ -75,6 +79,7 @@ def news(event: Event, reader: Reader) -> News | None:
 
 
 def _override_text(event: GuardOverridden, reader: Reader) -> str:
+    # This action means that the user has approved an agent's tool call.
     if event.action == "allowed":
         return f"was allowed by you: “{texts.safe(event.reason_text)}”"
     if cause := unchecked_changes.cause(event.reason_text):
