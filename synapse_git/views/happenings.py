@@ -105,6 +105,7 @@ def _stale_writes(store: Store, reader: Reader) -> Iterator[Happening]:
 
 def describe(done: Activity, reader: Reader) -> str:
     """Say what was done, as the rest of a sentence that begins with the actor."""
+    # A redo is stored as a recovery that has a `writer`: the one whose changes had been undone.
     if done.action is ActivityKind.RECOVERY and not done.writer:
         return f"recovered {done.files}"
     what = f"{reader.whose(done.writer)} {done.part or 'changes'} in {done.files}"
@@ -112,6 +113,7 @@ def describe(done: Activity, reader: Reader) -> str:
         return f"undid {what}"
     if done.action is ActivityKind.RECOVERY:
         return f"redid {what}"
+    # What remains is an adoption, and `to` is the lines' new owner. An empty `actor` is the user.
     if done.to == (done.actor or YOU):
         return f"adopted {what}"
     return f"gave {what} to {reader.name(done.to)}"
@@ -127,6 +129,7 @@ def _commits(store: Store, common_dir: str, reader: Reader) -> Iterator[Happenin
             made.append((float(fact["at"]), commit, str(fact.get("name") or fact["agent"])))
             if fact.get("is_tentative"):
                 tentative.append(commit)
+    # `land` makes "tentative" commits in a temporary worktree. Skip those that never reached a branch.
     discarded = makers.discarded(common_dir, tentative)
     made = sorted(made)[-_MAX_COMMITS:]
     descriptions = _describe(common_dir, tuple(commit for _, commit, _ in made)) if made else {}

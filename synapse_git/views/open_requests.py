@@ -23,6 +23,7 @@ def still_open(work: Work, agent: str, requests: Sequence[str]) -> list[str]:
     by_prompt = {turn.prompt: turn for turn in recorded}
     wanted = []
     for request in requests:
+        # A turn stores only the start of its prompt, which is what `summary` returns.
         turn = by_prompt.get(agent_tasks.summary(request))
         if turn and undone.is_surely_undone(work.store, turn):
             continue
@@ -50,6 +51,8 @@ def _is_closed(work: Work, chosen: Sequence[Turn]) -> bool:
     """
     try:
         with closing(review.TurnReview(work.store, work.tree)) as reviewed:
+            # Leave out files marked assume-unchanged or skip-worktree. `counted=False` skips the line counts. A summary
+            # has one "part" for each checkout that its turn changed.
             summaries = reviewed.summaries(chosen, review.not_hidden(), counted=False)
             with_changes = [summary for summary in summaries if summary.parts]
             return bool(with_changes) and all(map(CommittedTurns(work).has_left_nothing, with_changes))

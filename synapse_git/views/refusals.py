@@ -16,6 +16,7 @@ _SAME_CALL_S = 1.0
 
 def is_wait(worktree: str, task_id: str) -> bool:
     """Return true if a refused claim only means that a command, such as `land`, now waits in the queue for a name."""
+    # A claim on a name, rather than on files, has the pseudo-worktree `NAMES_TREE`.
     return worktree == NAMES_TREE and ClaimKind.of(task_id) is ClaimKind.COMMAND
 
 

@@ -91,16 +91,16 @@ def _sides(patch: str) -> Iterator[tuple[str, dict[int, str]]]:
 
 def _colour(lexer: Lexer, lines: dict[int, str]) -> Colours:
     colours: Colours = {at: [] for at in lines}
-    rows = iter(colours.values())
-    row, column = next(rows, []), 0
+    spans_by_line = iter(colours.values())
+    spans, column = next(spans_by_line, []), 0
     # Unlike `get_tokens`, this leaves blank lines and carriage returns where they are.
     for _, token, value in lexer.get_tokens_unprocessed("\n".join(lines.values()) + "\n"):
         kind = _kind_of(str(token))
         for number, piece in enumerate(value.split("\n")):
             if number:
-                row, column = next(rows, []), 0
+                spans, column = next(spans_by_line, []), 0
             if kind and piece:
-                row.append((column, column + len(piece), kind))
+                spans.append((column, column + len(piece), kind))
             column += len(piece)
     return colours
 

@@ -55,9 +55,11 @@ def _pushed_branches(known: Bases, roots: Mapping[str, str]) -> Iterator[_Pushed
         remote_branch = pushed_branches.find(known, local.short)
         if remote_branch is None or remote_branch.ref not in mainlines.refs:
             continue
+        # Prefer the base that is stored for the branch in Git's configuration. Use the inferred base only if it is the
+        # sole candidate (`is_clear`), and exists on the remote.
         inferred = known.of(local.name, local.commit)
-        chosen = mainlines.refs.get(FETCHED + mainlines.setting(local.short, REMEMBERED_KEY))
-        if base := chosen or (inferred.is_clear and inferred.line.remote):
+        stored = mainlines.refs.get(FETCHED + mainlines.setting(local.short, REMEMBERED_KEY))
+        if base := stored or (inferred.is_clear and inferred.line.remote):
             yield _PushedBranch(local, mainlines.refs[remote_branch.ref], base)
 
 

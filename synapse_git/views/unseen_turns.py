@@ -57,6 +57,7 @@ class UnseenTurn(NamedTuple):
 
 def find(env: Mapping[str, str], store: Store, common_dir: str, branches: Branches | None = None) -> list[UnseenTurn]:
     """List one repository's unseen turns, by agent and number. Raises: CheckoutError."""
+    # An end record has `at` 0 while no hook has reported the end of its turn.
     ends = turn_ends.read(store)
     if not ends:
         return []
@@ -156,6 +157,7 @@ class _Repository:
             if is_own_branch and not result.failure and result.at > last.entry.at:
                 # If the branch landed before the turn ended, the agent has landed it, and the user has not seen it yet.
                 return result.at <= ended_at
+        # No landing is recorded. A feature branch that is no longer ahead of its base has been merged.
         return branch is not None and (branch.is_long_lived or bool(branch.ahead))
 
     def _are_pushed(self, commits: Sequence[str]) -> bool:
