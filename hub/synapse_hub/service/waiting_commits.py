@@ -31,6 +31,7 @@ class WaitingCommits:
         """List the requests. First drop each request whose process has died, unless it has an unread result."""
         with self._lock:
             for key, request in list(self._requests.items()):
+                # `process` is the waiting command as `PID:START`, or '' while no command waits.
                 if not request.process or _is_running(request.process):
                     continue
                 if request.result:
@@ -52,6 +53,8 @@ class WaitingCommits:
         with self._lock:
             others = self.in_checkout(root)
             earlier = others.pop(request.agent, None)
+            # `terms.at` is when the agent asked for the commit. If that time is the same, this is the same commit, and
+            # any result that a partner has left for it stays.
             is_update = earlier is not None and earlier.terms.at == request.terms.at
             request = replace(request, result=earlier.result if earlier and is_update else None)
             if not _may_join(request, others):
@@ -102,6 +105,7 @@ def _may_join(request: CommitRequest, others: Mapping[str, CommitRequest]) -> bo
 
 
 def _is_joinable(request: CommitRequest | None) -> bool:
+    """Return true if another agent may make this commit. The request has a message only if that is allowed."""
     return request is not None and request.is_waiting and bool(request.terms.message)
 
 

@@ -59,6 +59,7 @@ class ClaimRecord(msgspec.Struct, frozen=True):
         If the claim now has `src` in place of `src/a.py`, then `src` counts as taken in the worktrees in which that
         file was taken.
         """
+        # `Claim.owner` is the agent that holds the claim. Once it has changed, the handoff is no longer pending.
         heir = self.heir if claim.owner == self.claim.owner else ""
         if claim.paths == self.claim.paths:
             return replace(self, claim=claim, heir=heir)
@@ -107,6 +108,7 @@ def narrowed(claim: Claim, paths: set[str]) -> Claim | None:
     """Return ``claim`` with only these of its paths; None if there are none."""
     if not paths:
         return None
+    # A claim without paths covers everything, and cannot be narrowed.
     return replace(claim, paths=_encoded(paths)) if claim.paths else claim
 
 

@@ -41,8 +41,11 @@ async def move_all(services: Services) -> None:
         if entry is None or not claims.is_in_team(entry.namespace):
             continue
         for claim in claims.in_worktree(worktree):
+            # A reservation, as from `claim --for-edit`, has the automatic kind too, but no edit has taken it.
             if claim.kind is not ClaimKind.AUTOMATIC or claim.task_id.startswith(RESERVATION):
                 continue
+            # Holds are stored in the team's `local_namespace`, and the claims for all machines in the team's own
+            # namespace.
             if claims.warns(entry.namespace):
                 if claim.namespace == entry.namespace:
                     await _move(services, claim, local_namespace(entry.namespace), worktree)
@@ -53,13 +56,16 @@ async def move_all(services: Services) -> None:
 async def _lock(services: Services, hold: Claim, namespace: str) -> None:
     """Turn a hold into a claim for the whole team, except on the paths that somebody else has claimed."""
     ownership, now = services.team.resolve(namespace), services.hub.now()
+    # A refusal means that no hub can grant claims in the namespace now.
     if ownership.refusal:
         return
+    # The "tree" is where a claim counts: '' for all checkouts of the project, or else one worktree.
     tree = "" if services.team.exclusion(namespace) == "repository" else hold.worktree
     claims_on = claims_at(services.claims.state(), namespace, tree, now)
     free = {path for path in paths_of(hold) if all(claim.owner == hold.owner for claim in claims_on(path))}
     if ownership.kind == "remote":
         follower, cache = services.peer_feeds.get(ownership.owner), services.leases.of(ownership.owner)
+        # The cache of the owner's claims is current only while this hub receives the owner's feed of changes.
         if follower is None or not follower.following:
             return
         free = {path for path in free if not cache.others_may_hold(namespace, tree, path, now)}
@@ -104,6 +110,7 @@ async def _end_late_grants(services: Services) -> None:
     """
     unanswered = services.claims.unanswered
     for namespace in {key[0] for key in unanswered}:
+        # A late grant belongs to no worktree, because this hub records the worktree only after an answer.
         for claim in services.claims.without_worktree(namespace):
             late = [path for path in paths_of(claim) if (namespace, claim.owner, path) in unanswered]
             if late and claim.kind is ClaimKind.AUTOMATIC:

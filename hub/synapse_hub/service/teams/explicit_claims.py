@@ -29,11 +29,13 @@ from synapse_hub.writer import Answered
 
 def probe_for(services: Services, command: TakeClaim, typed_in: str) -> ProbeClaim | None:
     """Return a probe that checks a team's claim against the holds in its checkout, or None if not needed."""
+    # A request without `paths` only renews a claim.
     if command.paths is None or not services.claims.is_in_team(command.namespace):
         return None
     worktree = command.worktree or typed_in
     # If this hub grants the claim in the checkout's own tree, the grant already sees the holds.
     is_granted_in_checkout = bool(command.worktree) and services.team.resolve(command.namespace).kind == "local"
+    # The id of a checkout begins with "wt:". Any other tree has no holds.
     if is_granted_in_checkout or not worktree.startswith("wt:"):
         return None
     return made_from(command, ProbeClaim, worktree=worktree)
@@ -45,6 +47,7 @@ def refusal_by_team_claims(services: Services, command: TakeClaim) -> Refusal | 
     A local claim is one that stays on this machine, such as the claim of `synapse-git land`.
     """
     claims, entry = services.claims, services.hub.state.worktrees.get(command.worktree or "")
+    # A request in the checkout's own namespace is not a local claim.
     if entry is None or command.paths is None or command.namespace == entry.namespace:
         return None
     held = claims.in_worktree(entry.worktree)
@@ -64,6 +67,8 @@ def refusal_by_other_tree(services: Services, command: TakeClaim, typed_in: str)
     if command.paths is None or command.worktree is None or not worktree.startswith("wt:"):
         return None
     granted, overlooked = services.claims.state().claims, []
+    # `in_worktree` returns a project-wide claim cut down to the part that was taken in this checkout. Look up the whole
+    # claim to learn its real tree.
     for part in services.claims.in_worktree(worktree):
         claim = granted.get(part.key, part)
         # The probe from `probe_for` already checks the claims that this hub has granted in the checkout's own tree.
@@ -78,6 +83,7 @@ def refusal_of_handoff(services: Services, command: HandOff) -> Refusal | None:
     """Refuse a handoff after which two agents would hold one path in a checkout."""
     for worktree in services.claims.worktrees():
         held = services.claims.in_worktree(worktree)
+        # Claims in different namespaces may be granted by different hubs, so compare them here.
         if len({claim.namespace for claim in held}) > 1:
             outcome = decide_handoff(_state_of(held), command, services.hub.now())
             if isinstance(outcome, Refusal) and outcome.reason == "SCOPE_CONFLICT":

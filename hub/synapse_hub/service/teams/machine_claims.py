@@ -138,6 +138,7 @@ class MachineClaims:
 
     def project_wide(self) -> list[Claim]:
         """List this machine's claims that count in a whole namespace: shared claims, names and locks."""
+        # A tree's key is `("", worktree)` for a checkout. For the other trees it begins with the namespace.
         trees = sorted(tree for tree in self.state().trees if tree[0])
         return [claim for tree in trees for claim in self._own_in(tree) if not claim.revoked]
 
@@ -187,6 +188,7 @@ class MachineClaims:
             return []
         found = []
         # Search by agent instead of by tree, since the other machines may hold thousands of claims in this tree.
+        # `names.host` returns the hub on whose machine an agent runs.
         for agent in state.by_owner:
             if names.host(agent) == names.me:
                 found += [claim for claim in state.owned(agent, now) if claim.tree == tree]
@@ -256,6 +258,8 @@ class MachineClaims:
         scope = set(claim.scope() if paths is None else paths)
         if not self.is_in_team(claim.namespace):
             return transact(self._hub, EndFinished(task=claim.key, paths=tuple(scope)))
+        # `scope` has its case and accents folded if the claim is project-wide, whereas the record has the paths as the
+        # holder spelled them.
         ended = {path for path in paths_of(claim) if comparable(claim.worktree, [path])[0] in scope}
         granted = self._granted(claim.key)
         if granted is None:
@@ -287,6 +291,7 @@ class MachineClaims:
         elif granted := self._granted(claim.key):
             before = self._record_of(granted)
             self._put(replace(before, heir=heir))
+            # A handoff releases no paths, so pass the same record twice.
             await self._publish(before, before)
 
     async def _publish(self, before: ClaimRecord, after: ClaimRecord) -> None:
@@ -320,6 +325,7 @@ class MachineClaims:
     def send_pending(self) -> None:
         """Start a request for each release or handoff that is not confirmed yet."""
         for key, record in self._records.items():
+            # `finished` has the released paths, and `heir` the recipient of a handoff, until the owner confirms them.
             if (record.finished or record.heir) and key not in self._sending:
                 wait_s = 0.0 if self._forwarder.contact.is_away(record.granted_by) else _CONFIRM_S
                 self._sending[key] = asyncio.create_task(self._send(key)), time.monotonic() + wait_s
@@ -348,6 +354,8 @@ class MachineClaims:
         ownership = self._team.resolve(claim.namespace)
         if ownership.refusal:
             return ownership.refusal.reason
+        # If the owner has not reported on the task since this hub started, the task may have a checkpoint that the
+        # record lacks.
         is_known = not self.silent_owner(claim.key)
         verb, command = _next_step(record, keeps_checkpoint=claim.checkpoint is not None or not is_known)
         if ownership.kind == "remote":
@@ -377,6 +385,7 @@ class MachineClaims:
 def _part_in(record: ClaimRecord, worktree: str) -> Claim | None:
     """Return the part of a project-wide claim that was taken in ``worktree``, as a claim on that worktree."""
     claim = record.remaining()
+    # A claim that names a worktree is not project-wide.
     if claim is None or claim.worktree:
         return None
     return narrowed(replace(claim, worktree=worktree), record.paths_in(worktree))

@@ -55,6 +55,8 @@ async def relocate(services: Services, entry: RegisterWorktree) -> dict[str, Any
 async def _move_claim(services: Services, claim: Claim, entry: RegisterWorktree, report: dict[str, Any]) -> None:
     """Move one claim, and add the outcome to ``report``."""
     namespace = entry.namespace
+    # The claims of `land`, and the claims of edits that stay on this machine, do not move into a team. The latter move
+    # to the team's `local_namespace` instead.
     if namespace_change.stays_on_machine(services, claim, namespace):
         if claim.kind is ClaimKind.AUTOMATIC and claim.namespace != local_namespace(namespace):
             await namespace_change.move(services, claim, local_namespace(namespace), local_tree(services, claim))
@@ -86,6 +88,7 @@ async def _tell_of_leaving(services: Services, claim: Claim) -> None:
 
 
 def _new_tree(services: Services, claim: Claim, namespace: str) -> str:
+    """Return the tree for ``claim`` in ``namespace``: the whole project, if that is a team whose claims count there."""
     if claim.worktree != NAMES_TREE and services.team.exclusion(namespace) == "repository":
         return DEFAULT_WORKTREE
     return local_tree(services, claim)
@@ -110,6 +113,7 @@ def _misplaced_in_worktree(services: Services, entry: RegisterWorktree) -> list[
     """List the claims on this one worktree that must move to another tree, namespace or hub."""
     misplaced = []
     for claim in services.claims.state().live_in(("", entry.worktree), services.hub.now()):
+        # A revoked claim has already been taken away from its holder.
         if claim.revoked:
             continue
         is_granted_here = claim.key in services.hub.state.claims
@@ -128,6 +132,7 @@ def _misplaced_project_wide(
     repositories = {entry.repository, registered.repository if registered else ""} - {""}
     misplaced = []
     for claim in services.claims.project_wide():
+        # The lock that makes landings run one after another stays on this machine.
         is_landing_queue = (claim.worktree, claim.paths) == (NAMES_TREE, (LANDING_QUEUE,))
         if is_landing_queue or _is_in_place(services, claim, entry.namespace):
             continue

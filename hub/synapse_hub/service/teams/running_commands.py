@@ -36,23 +36,24 @@ async def kept_exclusive(services: Services, namespace: str) -> AsyncIterator[No
     No checkout can register in its next project until the hub holds those paths there.
     """
     async with services.claims.moving:
-        holds = []
+        replacements = []
         for claim in services.claims.state().claims.values():
             is_here = services.team.names.host(claim.owner) == services.team.id
             if claim.namespace == namespace and is_here and _process(claim):
-                holds.append((_hold_for(services, claim), relocation.homes_of(services, claim)))
+                replacements.append((_replacement_for(services, claim), relocation.homes_of(services, claim)))
         yield
-        for hold, homes in holds:
+        for replacement, homes in replacements:
             for project in await in_own_thread(_projects, homes):
-                await services.transact(replace(hold, namespace=project))
+                await services.transact(replace(replacement, namespace=project))
 
 
 def _process(claim: Claim) -> str:
     """Return the process (``PID:START``) that the claim ends with, or '' if there is none."""
+    # The claim of `with` has the process in its task id. The claim of `run` has it in a field.
     return claim.task_id.removeprefix(COMMAND) if claim.kind is ClaimKind.COMMAND else claim.process
 
 
-def _hold_for(services: Services, claim: Claim) -> TakeClaim:
+def _replacement_for(services: Services, claim: Claim) -> TakeClaim:
     """Build the hub's own claim on the paths of ``claim``.
 
     It has another holder and task, so that the running command still notices that it has lost its claim.

@@ -42,6 +42,7 @@ async def take_over(services: Services, namespace: str) -> int:
             f"Type it again then. If {entry.owner} may come back, wait for it instead",
         )
     holdings = _last_known(services, namespace, entry.owner)
+    # The term counts how often the namespace has changed owners.
     command = InheritNamespace(
         namespace=namespace, owner=team.id, giver=entry.owner, term=entry.term + 1, holdings=holdings
     )
@@ -53,9 +54,11 @@ async def take_over(services: Services, namespace: str) -> int:
 
 def _safe_at(services: Services, owner: str) -> float:
     """Return the time, by the lease clock, at which the owner will have been silent for long enough."""
+    # The follower reads the owner's feed of changes. Count from its last batch, or else from when it began to try.
     follower = services.peer_feeds.get(owner)
     silent_since = (follower.heard_at or follower.began_at) if follower else services.hub.now()
-    # If nothing is known about the owner's claims, wait until a lease of the default length would have expired.
+    # Without a `hub_id`, the cache has never received the owner's claims. Then wait until a lease of the default length
+    # would have expired.
     return silent_since + (REVOCATION_SECONDS if services.leases.of(owner).hub_id else DEFAULT_TTL_SECONDS)
 
 
@@ -71,11 +74,12 @@ def _last_known(services: Services, namespace: str, owner: str) -> Holdings:
     )
     claims = reported or own_holdings.claims
     epoch = max([own_holdings.epoch, *(claim.epoch for claim in claims)]) + _EPOCH_MARGIN
+    # `answers` are the stored replies to commands with idempotency keys. None are taken over.
     return replace(own_holdings, claims=claims, epoch=epoch, answers=())
 
 
 def _inherited(claim: Claim, host: str) -> Claim:
-    """Convert a cached claim to a granted one.
+    """Convert a cached claim to a granted one. ``host`` is the hub of the claim's holder, or '' for this hub.
 
     For safety, a cached lease expires earlier than the real lease. So the lease is extended here.
     """
