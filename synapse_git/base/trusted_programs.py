@@ -30,7 +30,7 @@ def find(name: str, env: Mapping[str, str]) -> str:
 
 
 def with_program_of(pid: int, name: str, env: Mapping[str, str]) -> dict[str, str]:
-    """Return a copy of ``env``. If the process ``pid`` runs the program ``name``, append its folder to PATH.
+    """Return a copy of ``env``. If the process ``pid`` runs the program ``name``, append that program's folder to PATH.
 
     A desktop app may bring its own copy of the program, which is not on PATH.
     """

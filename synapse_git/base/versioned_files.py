@@ -52,11 +52,13 @@ class Format(NamedTuple):
 
     def write(self, path: str, fields: Mapping[str, Any], *, sync: bool = True) -> None:
         """Write the file so that only the user can read it. Raises: NewerFile, OSError."""
+        # Read the file only to raise `NewerFile`.
         self.read(path)
         files.write(path, self.encode(fields), 0o600, sync=sync)
 
     def remove(self, path: str) -> None:
         """Delete the file unless it has a newer format. Raises: NewerFile, OSError."""
+        # Read the file only to raise `NewerFile`.
         self.read(path)
         files.remove(path)
 

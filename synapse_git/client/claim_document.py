@@ -38,14 +38,18 @@ class Claim(ClaimScope, TaskDocument):
 
     namespace: str
     owner: str
+    # A fencing token, which rises with every grant.
     epoch: int
+    # Counts the updates of ``status`` and ``note`` since the latest grant or handoff.
     version: int
     status: str
     note: str
     granted_at: float
     lease_expires_at: float
     givers: NotRequired[list[Giver]]
+    # For a claim of `synapse-git run`: the process with which the claim ends, as ``PID:START``.
     process: NotRequired[str]
+    # For a claim on all worktrees or on a name: the worktree in which it was requested.
     origin: NotRequired[str]
     # Only in a claim that another machine has reported.
     host: NotRequired[str]

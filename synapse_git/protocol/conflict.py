@@ -49,7 +49,8 @@ class Party(msgspec.Struct, frozen=True):
     """One side of a conflict.
 
     Attributes:
-        kind: ``main`` stands for any base branch, not only for the main branch.
+        kind: ``main`` stands for any base branch, not only for the main branch. ``fetched`` is a remote-tracking
+            branch.
         id: stays the same as long as the side exists. Only the main branch has the id `MAIN_ID`.
         branch: '' for a detached HEAD.
         worktree: the root directory, if the side is a worktree on this machine.

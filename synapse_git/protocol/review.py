@@ -104,7 +104,7 @@ class Diff(Struct, frozen=True):
     Attributes:
         cut: ``patch`` is truncated.
         note: describes further changes that are not in ``patch``.
-        words: the changed words, from `changed_words.find`.
+        words: the ranges of changed words, by the index of their line in ``patch``.
         colours: the syntax highlighting, from `syntax_colours.find`.
         version: like `ShownFile.version`, for all files together. It is '' if the page cannot undo these changes.
         undos: the undos of these changes, newest first.

@@ -46,6 +46,8 @@ class Writer(Struct, frozen=True, kw_only=True):
 
     Attributes:
         state: ``working``, ``idle`` or ``ended``. It is '' for a writer without our hooks.
+        asking: the agent waits for the user to answer a question.
+        error: the message of the error that has stopped the agent, or ''.
         unseen: how many of the agent's turns the user has not seen. A turn is the work on one prompt.
         answer: the start of the agent's last answer.
     """
@@ -99,6 +101,9 @@ class WorktreeRow(Struct, frozen=True, kw_only=True):
     Attributes:
         worktree: the worktree's id.
         slow: the worktree's changes have not been counted.
+        ahead: how many commits of the branch both the local and the remote base branch lack.
+        operation: the unfinished Git operation, such as ``rebasing``.
+        subject: the subject of the last commit, if the branch is ahead.
         dormant: the hub checks the worktree's files only occasionally, so some edits may not be listed.
     """
 
