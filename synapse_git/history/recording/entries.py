@@ -146,7 +146,7 @@ class Entries:
         """Return the id of the stash entry that has some undone changes ('' for none), and which ones it has."""
         hunks = draft.undone
         # A "rewind" is an agent's program restoring a file to a checkpoint, as `/rewind` does. The user has asked for
-        # it, so only agents can lose something.
+        # it, so only other agents can lose something.
         if draft.cause.reason == REWIND:
             hunks = [hunk for hunk in hunks if any(owner.agents for owner in hunk.owners)]
         if not self._survival:
