@@ -37,7 +37,7 @@ def recognized(store: Store, worktree: int, tree: WorkingTree, reading: Reading,
     if not is_unexplained or not _may_be_a_checkpoint(store, worktree, tree, reading):
         return cause
     latest = store.latest_entries_of(worktree, reading.path, _MAX_ENTRIES)
-    # A ``late`` entry only adds a delayed copy, and records no change.
+    # In a ``late`` entry, the file itself did not change.
     entries = [stored.entry for stored in reversed(latest) if not stored.entry.late]
     sessions = (agent_names.session_of(name) for entry in reversed(entries) for name in entry.writer.agents)
     for session in dict.fromkeys(sessions):
