@@ -90,7 +90,7 @@ def _latest_write(store: Store, save: Stored) -> Entry | None:
     """Return the last entry before ``save`` in which an agent wrote to the file, or None if none is found."""
     for stored in store.latest_entries_of(save.worktree, save.path, _MAX_ENTRIES):
         entry = stored.entry
-        # Skip an entry that only adds a delayed copy (``late``), or in which Git only moved lines (``moved``).
+        # Skip an entry in which the file itself did not change (``late``), or Git only moved lines (``moved``).
         if stored.id < save.id and entry.writer.agents and not (entry.late or entry.moved):
             return entry
     return None

@@ -48,9 +48,7 @@ def _open(env: Mapping[str, str], common_dir: str, identity: str) -> Store:
 
 
 def _move_worktrees(store: Store, old_top: str, new_top: str) -> None:
-    """Update the recorded root of each worktree that was at or beneath ``old_top``, and so has moved with the
-    repository.
-    """
+    """Update the recorded root of each worktree at or beneath ``old_top``, since it has moved with the repository."""
     for worktree in store.worktrees():
         if repo_paths.covers(old_top, worktree.root):
             store.move_worktree(worktree.id, new_top + worktree.root.removeprefix(old_top))
