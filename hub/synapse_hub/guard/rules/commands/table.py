@@ -76,8 +76,8 @@ def step_of(command: ShellCommand) -> Step:
         unknown = () if writes_besides(command) == "nothing" else (Unknown(),)
         signals = (Signals(command.program, tuple(command.words[1:])),) if command.program in SIGNALLERS else ()
         step = Step(command.program or "this redirection", command.directory, (*signals, *unknown))
-    # The command applies a patch that an earlier command prints. That may discard changes, as in `git diff | git apply
-    # -R`.
+    # The command applies a patch that an earlier command prints. As in `git diff | git apply -R`, that may discard
+    # changes.
     if command.applies and (applied := reversed_patches.application(command)):
         step = replace(step, directory=applied.directory, effects=(*reversed_patches.effects(command), *step.effects))
     # The command runs in a worktree that `synapse-git new` has yet to create. Look up its effects on shared state in
