@@ -50,7 +50,7 @@ def changes_by_path(store: Store, entries: Sequence[Stored]) -> dict[str, list[S
         entry = stored.entry
         before = entry.before or Copy()
         # Skip an entry that only adds a delayed copy of an earlier change (`late`), an undo, a recovery, and any file
-        # that is not a database or a log.
+        # that is neither an ignored SQLite database nor the log of a database.
         if entry.late or entry.undone or entry.restored or not (before.database or entry.after.database):
             continue
         path = sqlite_files.main_path(stored.path) or stored.path
