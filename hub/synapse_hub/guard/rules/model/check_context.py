@@ -117,8 +117,7 @@ class CheckContext:
         """Record that the call changes ``paths``, so that it is checked against the claims on them.
 
         Claims spell a path relative to the outermost superproject, and fold its case where Git ignores case.
-        Pass ``spelled`` if ``paths`` are already in the
-        form that claims use.
+        Pass ``spelled`` if ``paths`` are already in that form.
         """
         touched_paths = self.touched.setdefault(here.root, (here, {}))[1]
         touched_paths.update(dict.fromkeys(paths if spelled else changed_paths.in_tree(paths, here)))

@@ -243,8 +243,8 @@ def _harms_of_loss(loss: Loss) -> Iterator[Harm]:
 def _verb_of_loss(loss: Loss, file: File) -> Verb:
     """Return what the loss does to ``file``.
 
-    ``CARRY`` can lose nothing. ``SET_ASIDE`` removes work that exists elsewhere or comes back. ``TAKE`` removes named
-    files, and ``DISCARD`` removes files wholesale.
+    ``CARRY`` can lose nothing. ``SET_ASIDE`` removes work that exists elsewhere or comes back. ``TAKE`` stashes work
+    or removes it from named files, and ``DISCARD`` removes it wholesale.
     """
     effect = loss.effect
     if loss.is_carried:
