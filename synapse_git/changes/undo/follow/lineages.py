@@ -311,7 +311,9 @@ class Lineages:
         change = self._versions.change(stored)
         if not (self._through_commits and stored.entry.discarded_by_move):
             return change
-        # `entry.base` is HEAD's version before the change, as "MODE BLOB", or '' if HEAD had no such file.
+        # A reset to other commits discarded the file's changes. What those commits brought into the file is not the
+        # writer's change. So let the change end at the version that HEAD had before the reset. That is `entry.base`, as
+        # "MODE BLOB", or '' if HEAD had no such file.
         mode, _, blob = stored.entry.base.partition(" ")
         in_head = TreeEntry(int(mode, 8), blob) if blob else None
         return change._replace(after=VersionRef.of_git(stored.path, in_head))

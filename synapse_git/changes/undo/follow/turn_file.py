@@ -4,9 +4,9 @@ A "turn" is an agent's work on one prompt, and the "chosen" turns are those bein
 or removed each line (its "owners"), but not in which turn. So the file is "replayed": its recorded changes are applied
 again, with each turn as a separate writer.
 
-A replay has three more writers. `UNDO` stands for an earlier undo, and `PUT_ASIDE` for an undo and its redo. `LATER`
-stands for a change that has no history entry, such as one from a pull. ``strip`` removes the chosen turns from a set of
-writers.
+A replay also has three placeholder writers. `UNDO` stands for an earlier undo, and `PUT_ASIDE` for an undo and its
+redo. `LATER` stands for a change that came with other commits, as in a pull, or that has no history entry. ``strip``
+removes the chosen turns from a set of writers.
 """
 
 from __future__ import annotations

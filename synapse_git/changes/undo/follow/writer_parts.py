@@ -40,7 +40,8 @@ def find(work: Work, versions: FileVersions, choice: Choice) -> list[FilePart]:
     for path, file in files.items():
         if matches(path, request.pathspecs) and any(map(request.selects, file.owned.writers)):
             writers_files[path] = file
-    # The new path of each renamed file, by its old path. `file.origin` is set if the file was renamed.
+    # The new path of each renamed file, by its old path. `file.origin` is set if the file was renamed, and several
+    # writers have changed it.
     new_names = {file.origin.file.path: path for path, file in writers_files.items() if file.origin}
     earlier_versions = WriterVersions(work, versions, choice, files).find(writers_files, new_names)
     for old_name, new_name in list(new_names.items()):
