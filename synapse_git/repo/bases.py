@@ -110,7 +110,8 @@ class Bases:
         upstream = self._upstream(ref)
         if upstream is None or upstream.is_main:
             return None
-        # If `start` is known, its first item is the mainline from which the branch was created.
+        # `git push -u origin HEAD:staging` also sets an upstream, although staging is not the base. So trust the
+        # upstream only if it has a name such as develop, or if the branch was created from it (`start[0]`).
         start = self.origins.start(ref)
         if upstream.name in MAIN_NAMES or (start and start[0] == upstream):
             return Base((upstream,), BaseReason.UPSTREAM)
