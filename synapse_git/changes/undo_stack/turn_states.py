@@ -154,7 +154,7 @@ class TurnStates:
         """Return the state of a turn during which files have changed."""
         # The extent says how much of the turn is already undone.
         extent = self._undone.extent(summary, in_all_repositories=not self._pathspecs)
-        # The turn has changes that are surely the agent's: patches (`sides`), or files whose versions were not kept.
+        # The turn has changes that count as the agent's: patches (`sides`), or files whose versions were not kept.
         if any(part.sides or part.not_kept for part in summary.parts):
             if extent is Extent.WHOLE:
                 return TurnState.UNDONE

@@ -104,7 +104,7 @@ def with_exact_owners(
     if step.owned or not (is_exact and step.target and file):
         return step
     lines = file.owned.lines
-    # `file.origin` is set if the file was renamed.
+    # `file.origin` is set if the file was renamed, and several writers have changed it.
     if file.origin or not lines:
         return step
     content = step.target.content or b""
