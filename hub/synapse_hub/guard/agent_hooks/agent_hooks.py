@@ -309,7 +309,7 @@ class AgentHooks:
         if not denied.is_logged:
             self._log.refusal(run.agent, run.home, Action.EDIT, denied.explanation.headline())
         explanation = denied.explanation._replace(reason=f"synapse-git: {denied.explanation.reason}")
-        # An agent that another agent has started gets a note on what it may do.
+        # If another agent has started this one and waits for it, add a note on what it may do with that agent's lines.
         rights = delegates.rights(self._guard.sessions, run.agent)
         short = short_denials.shorten(explanation.with_notes(*rights, "None of this call ran."), dialect.max_reason)
         # No suggestion fitted into the shortened refusal, so send the full text as a notice.
