@@ -154,7 +154,7 @@ class TypedYes:
 
     def _is_typed(self, run: HookRun) -> bool:
         """Return true if the prompt comes from a user, and not from a script or another agent."""
-        # A session has "starters" if another agent has started it.
+        # A session has "starters" if another agent has started it, and waits for it.
         if not attendance.is_attended(self._sessions, run) or self._sessions.actors.starters(run.agent):
             return False
         return run.event.trigger.origin is Origin.PERSON
