@@ -132,7 +132,7 @@ def _refresh_settings(record: Mapping[str, Any], env: Mapping[str, str]) -> None
             _print_line(
                 f"{path} is tracked by Git and stays as it is. To update it: synapse-git agents install {harness}"
             )
-        elif agent_settings.may_be_trusted(program, path, env) and not settings.only_lacks():
+        elif agent_settings.may_be_trusted(program, path, env) and not settings.needs_only_additions():
             # An agent such as Codex skips a hook that has changed since the user trusted it. Only adding hooks is safe.
             update = f"synapse-git agents install {harness}"
             _print_line(f"{path} stays as it is, or {program.title} would skip it. To update it: {update}")

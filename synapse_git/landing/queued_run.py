@@ -27,7 +27,7 @@ from synapse_git.landing.model.steps import Steps
 from synapse_git.landing.stages.approval import LandingApproval
 from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Destinations
-from synapse_git.landing.tidy.occupants import people_still_in
+from synapse_git.landing.tidy.occupants import agents_still_in
 from synapse_git.repo import checkout, mainlines
 
 
@@ -144,7 +144,7 @@ def _remove_landed(invocation: LandContext, lander: Lander, outcome: LandResult,
         else:
             why_kept = f"it has commits that {main.shown} lacks"
         if not why_kept:
-            verdict = removal.judge(here, branch, main.root, people_still_in(invocation, branch.root))
+            verdict = removal.judge(here, branch, main.root, agents_still_in(invocation, branch.root))
             verdict = removal.carry_out(here, lander.steps, verdict)
             why_kept, outcome.set_aside = verdict.kept, verdict.set_aside
             if verdict.why_branch_stays:

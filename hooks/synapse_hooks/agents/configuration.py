@@ -139,9 +139,9 @@ class Configuration:
         """True if we have put hooks into the file, and have not uninstalled them since."""
         return os.path.exists(self._record)
 
-    def only_lacks(self) -> bool:
+    def needs_only_additions(self) -> bool:
         """Return true if `install` can update this outdated file just by adding entries. Raises: CheckoutError."""
-        return isinstance(self.wanted, JsonHooks) and self.wanted.only_lacks(self._read() or "")
+        return isinstance(self.wanted, JsonHooks) and self.wanted.needs_only_additions(self._read() or "")
 
     def install(self) -> bool:
         """Put our hooks into the file, and return true if the file or the launcher has changed.
@@ -162,7 +162,7 @@ class Configuration:
             # silently skips an entry that has changed. Removing our entries and adding them again could also move the
             # user's entries. So only append, if that is enough.
             keeps_entries = (
-                self._with_path_in_errors(self._editor.state, text or "") == "outdated" and self.only_lacks()
+                self._with_path_in_errors(self._editor.state, text or "") == "outdated" and self.needs_only_additions()
             )
             after = self._with_path_in_errors(self.wanted.put, (text if keeps_entries else before) or "")
             self._remember({"before": before, "after": after})

@@ -54,7 +54,7 @@ class JsonHooks:
             return "missing"
         return "installed" if ours_by_event == self._wanted else "outdated"
 
-    def only_lacks(self, text: str) -> bool:
+    def needs_only_additions(self, text: str) -> bool:
         """Return true if ``text`` can be updated just by adding entries, so that no entry changes or moves."""
         for event, entries in self._listed(text).items():
             ours = [*filter(self.owns, entries)]
@@ -65,7 +65,7 @@ class JsonHooks:
     def put(self, text: str) -> str:
         """Return ``text`` with our missing entries appended.
 
-        If ``text`` already has entries of ours, `only_lacks` must be true for it.
+        If ``text`` already has entries of ours, `needs_only_additions` must be true for it.
         """
         listed = self._listed(text)
         if _is_empty(text):

@@ -30,7 +30,7 @@ def mention(context: Context, work: Work, agent: str, enclosed: Sequence[Enclose
         amend = work_access.for_files(context, work, ["commit", "--amend", "--no-edit", "--of", agent], [group.path])
         output.message(f"Left out between lines by {texts.safe(agent)}: {place}: {quote}")
         output.message(
-            f"It counts as written by {work_access.all_called(context, names)}. "
+            f"It counts as written by {work_access.join_names(context, names)}. "
             f"If all of that writer's changes in the file are by {texts.safe(agent)}: {adopt} && {amend}"
         )
     if len(enclosed) > _SHOWN:

@@ -72,7 +72,7 @@ def refused(detail: str, fix: str) -> Refused:
 
 def reason(context: Context, own: str, plan: Plan) -> str:
     """Say where the changes to commit depend on other writers' changes. ``own`` names their writers or turns."""
-    others = work_access.all_called(context, names_of(plan.others))
+    others = work_access.join_names(context, names_of(plan.others))
     places = [f"{dependency.place}: {dependency.detail}" for dependency in plan.ties[:_SHOWN]]
     if len(plan.ties) > _SHOWN:
         places.append(texts.count(len(plan.ties) - _SHOWN, "more place"))
@@ -209,7 +209,7 @@ def _together(
     """
     partners = sorted({change.writer for change in needed}.difference(request.writers))
     needed_paths = work_access.with_both_names(work, {change.path for change in needed})
-    partner_names = work_access.all_called(context, partners)
+    partner_names = work_access.join_names(context, partners)
     included_changes = f"all changes by {partner_names} in {output.listed(needed_paths)}"
     words = _words_for(call, [*partners, *request.writers])
     remaining_files = [part.file for part in plan.parts if part.file.path not in needed_paths]

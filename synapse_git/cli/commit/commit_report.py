@@ -177,7 +177,7 @@ def _touched_up_by(part: Part, chosen: Chosen) -> Writers:
 
 
 def _called(context: Context, writers: Writers) -> str:
-    return work_access.all_called(context, names_of(writers))
+    return work_access.join_names(context, names_of(writers))
 
 
 def listed(names: Sequence[str]) -> str:

@@ -58,8 +58,8 @@ def touch_ups(context: Context, files: Iterable[FileWork], writers: Sequence[str
             paths.append(file.path)
     if not paths:
         return ""
-    editor = work_access.all_called(context, writers)
-    owner = work_access.all_called(context, names_of(owners))
+    editor = work_access.join_names(context, writers)
+    owner = work_access.join_names(context, names_of(owners))
     return (
         f"renames and formatting by {editor} in {output.listed(paths)} count as changes by {owner}, who added those "
         "lines. They cannot be committed before the lines are"

@@ -166,7 +166,7 @@ def _mention_dependencies(context: Context, work: Work, writer: str, pathspecs: 
             "This diff lacks the corrections, and `synapse-git commit` includes them"
         )
     for needed in writer_notes.dependencies(dependencies):
-        whose = work_access.all_called(context, needed.writers)
+        whose = work_access.join_names(context, needed.writers)
         output.message(f"note: this diff cannot stand alone, since it builds on changes by {whose}. {needed.where}")
 
 

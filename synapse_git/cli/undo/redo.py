@@ -124,7 +124,7 @@ def _reverse(
     if skips_some_turns and dry_run:
         some, together = reasons.numbered(wanted), reasons.numbered(undo.turns)
         raise Declined(f"There is no preview of {some} alone. For {together}: {typed.adding(undo.id)}")
-    work = work_access.one_of(context, work, [undo.root], "the files of that undo", typed)
+    work = work_access.choose_worktree(context, work, [undo.root], "the files of that undo", typed)
     call, actor = UndoCall(context, work), work_access.acting_agent(context)
     # Say turns 3 and 4 were undone together, and the user runs `redo 3`. The hub can only bring back both. So prepare a
     # request now that undoes turn 4 again afterwards.

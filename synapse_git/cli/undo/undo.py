@@ -302,7 +302,7 @@ def _target_for_turns(context: Context, work: Work, request: UndoRequest, typed:
     if not roots:
         places = (place.root for place in whereabouts.last_places(work.store, agent))
         worktrees = [*islice((root for root in places if whereabouts.is_worktree_of(work.tree.common_dir, root)), 1)]
-    work = work_access.one_of(context, work, worktrees, subject, typed)
+    work = work_access.choose_worktree(context, work, worktrees, subject, typed)
     changed = sorted({stored.path for stored in entries if stored.worktree == work.worktree})
     pathspecs, ranges = line_ranges.parse(context, work, typed.paths, changed)
     others, words = OtherRepositories(), ["undo", agent, *manner_of(request)]

@@ -72,7 +72,7 @@ def notes(context: Context, work: Work, layers: Sequence[Layer], tested: Tested)
     names = tested.writers
     chosen = written_by(*names)
     if tested.earlier:
-        whose = work_access.all_called(context, tested.earlier)
+        whose = work_access.join_names(context, tested.earlier)
         yield f"the copy also has the uncommitted work of {whose}, since yours cannot be committed without it"
     if names and not any(layer.parts for layer in layers):
         yield f"there are no uncommitted changes by {' and '.join(map(texts.safe, names))}, so this runs on HEAD"
@@ -91,7 +91,7 @@ def notes(context: Context, work: Work, layers: Sequence[Layer], tested: Tested)
             # A file whose changes cannot be separated by line goes into the copy as a whole.
             if (others := part.file.others(chosen)) and part.file.divisible_lines is None:
                 path = repo_paths.show(layer.content.prefix + part.file.path)
-                whose = work_access.all_called(context, names_of(others))
+                whose = work_access.join_names(context, names_of(others))
                 yield f"{path} cannot be divided, so the copy also has the changes by {whose}"
 
 
@@ -103,7 +103,7 @@ def missing_work(context: Context, layers: Sequence[Layer], tested: Tested) -> I
         for dependency in commit_plan.missing(layer.work, names):
             dependencies.append(dependency._replace(path=layer.content.prefix + dependency.path))
     for needed in writer_notes.dependencies(dependencies):
-        whose = work_access.all_called(context, needed.writers)
+        whose = work_access.join_names(context, needed.writers)
         of_options = " ".join(f"--of {texts.shell(name)}" for name in (*names, *needed.writers))
         yield (
             f"these changes build on those of {whose}, which the copy does not have. {needed.where}. "

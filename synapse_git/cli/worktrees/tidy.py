@@ -22,7 +22,7 @@ from synapse_git.landing.destinations.network import Network
 from synapse_git.landing.model import activity, set_aside, state
 from synapse_git.landing.model.steps import Steps
 from synapse_git.landing.tidy import pruning, removal, tidying
-from synapse_git.landing.tidy.occupants import people_still_in
+from synapse_git.landing.tidy.occupants import agents_still_in
 from synapse_git.landing.tidy.removal import TidyDecision
 from synapse_git.repo import git, guard_settings, mainlines, partial_clones
 from synapse_git.repo.checkout import Checkout
@@ -56,7 +56,7 @@ def tidy(context: Context, dry_run: bool, with_branches: bool) -> None:
             steps = Steps(context.env, lock)
             set_aside.remove_expired(here.common_dir)
         candidates = tidying.find(here, with_branches=with_branches)
-        judged = tidying.judge(here, candidates, partial(people_still_in, invocation))
+        judged = tidying.judge(here, candidates, partial(agents_still_in, invocation))
         for planned in tidying.foreseen([*judged]) if dry_run else judged:
             verdict = removal.carry_out(here, steps, planned) if steps else planned
             verdicts.append(verdict)

@@ -45,7 +45,8 @@ class Copier:
             ownership = replace(ownership, whole=writers)
         since = reading.old.since if reading.old else reading.changed_at
         # A file that exists but got no copy is either still "due" for one, or was "refused" one.
-        pending = "" if blob or not reading.mode else (reading.pending or "refused")
+        lacks_copy = reading.mode and not blob
+        pending = (reading.pending or "refused") if lacks_copy else ""
         copy = _copy(reading, blob)
         if reading.ignored and selection.is_program(self._tree.full(reading.path), reading.mode):
             copy = replace(copy, program=True)

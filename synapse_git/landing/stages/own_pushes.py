@@ -52,8 +52,10 @@ def forced_push(here: Checkout, branch: Branch, pushed: Sequence[str], caller: A
         why = "others may build on that"
     elif not ancestry.contains(here.common_dir, branch.commit, tip):
         why = f"that has commits which {branch.shown} lacks"
-    elif not (why := _why_not_own(here, branch, pushed, caller)):
-        return ForcedPush(target, tip)
+    else:
+        why = _why_not_own(here, branch, pushed, caller)
+        if not why:
+            return ForcedPush(target, tip)
     names = texts.few([repo_paths.show(ref.removeprefix(FETCHED)) for ref in remote_tips])
     raise NotOwn(f"that would rewrite {pushed[0][:10]}, which is pushed to {names}, and {why}")
 

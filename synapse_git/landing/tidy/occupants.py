@@ -8,7 +8,7 @@ from synapse_git.landing.model.invocation import LandContext
 from synapse_git.landing.stages.people import people_in
 
 
-def people_still_in(invocation: LandContext, root: str) -> list[str]:
+def agents_still_in(invocation: LandContext, root: str) -> list[str]:
     """List the agents in the worktree, except for sessions that have only visited it and are done there.
 
     A visitor is a session whose main directory is another checkout. It is done once it has finished the prompt during

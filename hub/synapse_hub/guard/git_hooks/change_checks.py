@@ -85,7 +85,7 @@ class ChangeChecks:
         lines = StagedLines(self._guard.context(change.author, change.here), change, env)
         # Count the holders of automatic claims as owners of the staged work, and ignore those claims. The user can then
         # approve the commit.
-        work, exempt_paths = lines.with_holds()
+        work, exempt_paths = lines.with_claim_holders()
         staged = staged._replace(work=work, exempt_paths=exempt_paths, kept_out=line_owner_check.kept_out(work))
         inspection = self.inspect(hook, change, staged)
         lines.expect_commit()

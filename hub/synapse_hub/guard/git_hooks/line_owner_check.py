@@ -49,7 +49,7 @@ class StagedLines:
         self._ctx.partners = _partners(ctx.sessions, change.author, change.here)
         self._work = commit_lookups.committed(self._ctx, change.here, change.changed.paths, env)
 
-    def with_holds(self) -> tuple[Commit, set[str]]:
+    def with_claim_holders(self) -> tuple[Commit, set[str]]:
         """Return the staged work with the claims' holders added as owners, and the paths that are exempt from claims.
 
         An agent gets an automatic claim on a file by editing it. A claim would block another agent's commit outright,

@@ -417,9 +417,9 @@ class GitReturns:
         if owner.how == "git" or not any(map(agent_names.is_session, names)):
             return replace(owner, seen=0.0)
         original_sessions = [known for name in names if (known := self._sessions.get(name)) and known.began <= at]
-        acting_session = (
-            self._sessions.get(agent_names.session_of(acting.agents[0])) if len(acting.agents) == 1 else None
-        )
+        acting_session = None
+        if len(acting.agents) == 1:
+            acting_session = self._sessions.get(agent_names.session_of(acting.agents[0]))
         # A session that began later inherits the work if the original sessions have ended.
         if acting_session and acting_session.began > at and all(map(Actor.is_over, original_sessions)):
             return Writer(
