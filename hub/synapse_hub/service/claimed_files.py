@@ -71,7 +71,7 @@ async def judge(
         activity.changed(change.path, foreign=change.path in violated_paths)
     for record in evidence(checkout, foreign):
         await services.transact(record)
-        # In a team, recording the edit has also queued a report for the owner.
+        # If another hub owns the project, recording the edit may also have queued a report for that hub.
         services.reports.send_soon()
     return foreign
 
