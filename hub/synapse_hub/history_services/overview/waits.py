@@ -25,7 +25,7 @@ def current(
     """List the running waits and the recent refusals. Remove from ``day`` the refusals that no longer count."""
     now = hub.now()
     blocked = waiters.current()
-    waiting_agents = {refusal.agent for refusal in blocked}
+    waiting_agents = {wait.agent for wait in blocked}
     for (agent, task), refusal in list(day.waits.items()):
         claim = hub.state.live(task, now) or leases.get(task, now)
         is_held = claim is not None and claim.owner == refusal.owner
