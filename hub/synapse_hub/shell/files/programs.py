@@ -119,7 +119,8 @@ def writes_besides(command: ShellCommand) -> Writes:
     """Return which files the command may write, besides those in its `ShellCommand.changes`."""
     if any(not change.path for change in command.changes):
         return "anything"
-    # `stays_inside` is true for a command that `synapse-git alone` confines to a private copy of the checkout.
+    # `stays_inside` is true if `synapse-git alone` runs the command in a private copy of the checkout, and the command
+    # does not refer to the original.
     if not command.words or _writes_only_changes(command) or private_copies.stays_inside(command):
         return "nothing"
     return "untracked" if _only_checks(command.words) or git_verb(command) == "push" else "anything"

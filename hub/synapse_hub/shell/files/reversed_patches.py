@@ -98,7 +98,7 @@ def _patch_files(command: ShellCommand, directory: str, named: Sequence[Word]) -
 def source_of(command: ShellCommand, earlier: Sequence[ShellCommand]) -> ShellCommand | None:
     """Return the earlier command whose diff ``command`` applies, through a pipe, a file or a variable."""
     applied = application(command)
-    # An input of several lines is a here-document, so the patch is written in the command line itself.
+    # If the input has several lines, as a here-document does, the patch is written in the command line itself.
     if applied is None or any("\n" in text for text in command.input):
         return None
     for index in reversed(range(len(earlier))):

@@ -609,7 +609,7 @@ def _push(words: GitWords) -> Effects:
         return
     remote = words.revision(0)
     forced = words.has("f", "force", "force-with-lease", "mirror")
-    # Without a refspec, HEAD is pushed to Git's default branch, for which an empty name stands.
+    # Without a refspec, assume that HEAD is pushed. The empty branch name means that Git's settings choose the target.
     for refspec in [word or "HEAD" for word in words.operands[1:]] or ["HEAD:"]:
         source, colon, branch = refspec.removeprefix("+").partition(":")
         branch = (branch if colon or source in _HEAD_NAMES else source).removeprefix("refs/heads/")
