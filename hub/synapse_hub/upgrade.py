@@ -150,8 +150,9 @@ class HookRefresh:
 
 
 def _shared_hooks_are_gone() -> bool:
-    """Return true if the hooks that earlier releases shared among all repositories are missing, but their Git
-    configuration file remains.
+    """Return true if the shared hooks are missing, but their Git configuration file remains.
+
+    Earlier releases shared these hooks among all repositories.
     """
     data = hub_process.data_dir(os.environ)
     return os.path.exists(f"{data}/hooks.gitconfig") and not os.path.exists(f"{data}/hooks/prepare-commit-msg")
