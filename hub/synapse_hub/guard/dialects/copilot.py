@@ -84,7 +84,7 @@ class Copilot(Dialect):
         can_ask_user = event == "preToolUse" and "toolName" in payload
         parsed = self.with_session(parsed, payload, event)._replace(prompts=can_ask_user)
         if parsed.moment is Moment.END:
-            # After "complete", Copilot waits for its background commands, and then goes on with the session.
+            # After "complete", Copilot may wait for its background commands, and then go on with the session.
             parsed = parsed._replace(awaits_jobs=payload.get("reason") == "complete")
         if parsed.prompt.startswith(_NOTIFICATION_PREFIX):
             parsed = parsed._replace(prompt="")

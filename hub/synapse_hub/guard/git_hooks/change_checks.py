@@ -83,8 +83,8 @@ class ChangeChecks:
         if not self._guard.sessions.has_tool_hooks(author):
             return self.inspect(hook, change, staged)
         lines = StagedLines(self._guard.context(change.author, change.here), change, env)
-        # Count the holders of automatic claims as owners of the staged work, and ignore those claims. The user can then
-        # approve the commit.
+        # Count the holders of automatic claims as owners of the staged work, and ignore those claims, so that the user
+        # can approve the commit. A claim still counts if no approval would allow committing its holder's work.
         work, exempt_paths = lines.with_claim_holders()
         staged = staged._replace(work=work, exempt_paths=exempt_paths, kept_out=line_owner_check.kept_out(work))
         inspection = self.inspect(hook, change, staged)
