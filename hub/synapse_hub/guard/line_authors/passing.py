@@ -43,7 +43,7 @@ def mark(
     viewpoint, successor_key = sessions.viewpoint(giver), sessions.actors.key_of(successor)
 
     def passes(writer: Writer) -> bool:
-        # Lines that were passed before go on only if the giver holds them now.
+        # If a successor holds the lines now, pass them on only if that successor is the giver.
         if holder := viewpoint.successor(writer):
             return is_called(holder, giver)
         if writer.passed_to in holders or sessions.has_hooks(writer.passed_to):
