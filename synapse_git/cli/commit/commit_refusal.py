@@ -9,7 +9,7 @@ turns are to be committed.
 These values of a dependency's ``reason`` affect the advice:
 
 - ``name``: a suspected problem with a name, such as using one that only a left-out change defines.
-- ``outdated``: a left-out change has rewritten a line that would be committed.
+- ``outdated``: a left-out change has rewritten a line that would be committed, or may be a fix of a new statement.
 - ``superseded``: a later change has rewritten what a chosen turn wrote.
 - ``unparsed``: the changes are adjacent in a file that could not be parsed.
 """
