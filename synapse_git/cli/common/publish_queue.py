@@ -35,11 +35,11 @@ def wait_before_tests(context: Context) -> None:
 
 
 def _wait(context: Context, base: str) -> None:
-    # Only agents queue. `prompted_in` is set if the user has entered this command at an agent's prompt.
     """Wait until no tool call is ahead in the queue, or the time is over.
 
     ``base`` is the branch that this call will push to, or '' if it will run `commit --if-tested`.
     """
+    # Only agents queue. `prompted_in` is set if the user has entered this command at an agent's prompt.
     if context.prompted_in or not agent_names.by_agent(context.env):
         return
     # The queue only avoids repeated work, so an error here must not stop the command.
