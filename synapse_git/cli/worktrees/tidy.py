@@ -48,7 +48,7 @@ def tidy(context: Context, dry_run: bool, with_branches: bool) -> None:
     with interruptible(), ExitStack() as stack:
         network = Network(invocation.caller.env, attended=invocation.attended)
         notes = _fetch(here, network, with_branches=with_branches, dry_run=dry_run)
-        # Record each branch's remote-tracking ref before any branch is removed. Pruning needs those at the end.
+        # Record the remote branch of each worktree's branch before any is removed. Pruning needs those at the end.
         pushed_copies = {} if dry_run else pruning.pushed_copies(here)
         steps = None
         if not dry_run:
