@@ -155,7 +155,8 @@ def _escape(character: str) -> str:
     return character.encode("unicode_escape").decode("ascii")
 
 
-# The content type of a request whose body is a list of paths, each ended by a NUL byte.
+# The content type of a request whose body is a list of paths, each ended by a NUL byte. A hook's request,
+# whose fields are separated by NUL bytes, is sent with this type too.
 PATHS_TYPE = "application/x-synapse-paths"
 # A path in JSON, as `to_wire` returns it.
 WirePath = str | dict[str, str]
