@@ -16,8 +16,8 @@ from synapse_git.client.caller import Caller
 def check(caller: Caller, refused: Refused) -> None:
     """Raise `Refused` if one of the blocking claims in ``refused`` cannot end until the caller has finished."""
     session = agent_names.record_of(caller.agent, caller.hub)
-    # `starter` is the agent that waits for this session. `run_name` is the name under which an enclosing `synapse-git
-    # run` holds its claim.
+    # `starter` is the agent that waits for this session. `run_name` is the name under which an enclosing
+    # `synapse-git run` holds its claim, if the user has started that run and the run has generated the name.
     if not session.starter and not session.run_name:
         return
     waiting_for_caller = [*KnownActors(caller.hub).starters(caller.agent), session.run_name]
