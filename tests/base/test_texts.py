@@ -46,3 +46,9 @@ def test_a_reason_code_is_never_placed_inside_a_name_or_after_a_command():
     assert texts.with_code("a.py is not claimed", "NOT_HELD") == "a.py is not claimed (NOT_HELD)"
     text = "docs/1. Intro.md is not claimed. Run: synapse-git claim docs"
     assert texts.with_code(text, "NOT_HELD") == f"(NOT_HELD) {text}"
+
+
+def test_the_advice_to_force_a_release_names_the_holder():
+    """A refusal may list several holders, and the task's generated name does not say whose claim it is."""
+    advice = texts.takeover({"owner": "ben/ben@laptop", "task_id": "task-61165400"})
+    assert advice.startswith("If ben/ben@laptop is gone") and "release -t task-61165400 --force" in advice

@@ -176,7 +176,7 @@ def _describe_agents(reports: Sequence[Mapping[str, Any]], roots: Sequence[str])
 
 
 def _describe_all(removals: Sequence[_Removal], env: Mapping[str, str]) -> list[str]:
-    """Return a line for each repository, and then say once what stays. The JSON document has the paths."""
+    """Return a line for each repository, and then say once what stays."""
     lines, with_claims, with_copies = [], [], []
     for removal in removals:
         lines += [f"uninstalled in {removal.places}", *removal.notes]
@@ -184,11 +184,11 @@ def _describe_all(removals: Sequence[_Removal], env: Mapping[str, str]) -> list[
         if not kept.paths:
             continue
         if kept.for_claims:
-            with_claims.append(os.path.basename(root))
+            with_claims.append(root)
         elif kept.why:
             lines.append(f"  kept our files in its Git directory: {kept.why}")
         else:
-            with_copies.append(os.path.basename(root))
+            with_copies.append(root)
     if with_claims:
         lines.append(
             f"Claims remain in {output.listed(with_claims, most=len(with_claims))}, so some of our files stay there. "
