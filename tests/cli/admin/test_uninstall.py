@@ -17,5 +17,8 @@ def test_uninstall_all_prints_one_line_for_each_repository_and_its_advice_once(b
         box.done("synapse-git", "agents", "install", "claude", cwd=root)
         box.done("synapse-git", "claim", "src/a.py", cwd=root)
     text = box.synapse("uninstall", "--all", cwd=box.home).out
-    assert all(text.count(str(root)) == 1 and f"uninstalled in {root}\n" in text for root in roots)
+    assert all(text.count(f"uninstalled in {root}\n") == 1 for root in roots)
+    naming_a_repository = [line for line in text.splitlines() if any(str(root) in line for root in roots)]
+    *_, about_claims = naming_a_repository
+    assert len(naming_a_repository) == len(roots) + 1 and all(str(root) in about_claims for root in roots)
     assert "claude: hooks removed from 2 settings files" in text and text.count("Claims remain in") == 1
