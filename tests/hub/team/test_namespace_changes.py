@@ -231,7 +231,9 @@ def test_joining_ends_conflicting_shared_claims_and_names_with_a_notice(hosts):
     for task, words in EXPLICIT.items():
         a.done("synapse-git", "claim", *words, agent="dan")
         b.done("synapse-git", "claim", *words, "-t", task, agent="ana")
-    assert "have ended: shared, name" in join(b, *start_team(a)).err
+    said = join(b, *start_team(a)).err
+    assert "have ended: shared, name" in said
+    assert said.count("shared of ana: ") == 1 and "--wait" not in said
     assert b.synapse("inbox", agent="ana").out.count("could not move") == 2
     renewed = [task for task in EXPLICIT if b.synapse("renew", "-t", task, agent="ana").code == 0]
     assert renewed == ["plain"]

@@ -67,7 +67,13 @@ async def _move_claim(services: Services, claim: Claim, entry: RegisterWorktree,
         if claim.namespace != namespace and services.claims.is_in_team(claim.namespace):
             await _tell_of_leaving(services, claim)
         return
-    report["why"] = report["why"] or f"{claim.task_id} of {claim.owner}: {refusal.detail}. {refusal.fix}"
+    why = f"{claim.task_id} of {claim.owner}: {refusal.detail}"
+    # The usual advice for a conflict is to repeat `claim`, but the reader has typed another command.
+    if refusal.reason == "SCOPE_CONFLICT":
+        why += ". Claim it again once the other holder has released it"
+    else:
+        why += f". {refusal.fix}"
+    report["why"] = report["why"] or why
     # A claim on this worktree still protects its paths, so it can stay. Any claim can stay if no hub grants claims in
     # the new namespace, as after a typo in the setting, since no second holder can appear there.
     if claim.worktree == entry.worktree or services.team.resolve(namespace).refusal:
