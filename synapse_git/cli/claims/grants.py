@@ -83,18 +83,22 @@ def _overlaps_with_shared(context: Context, granted: ClaimReply) -> Iterator[str
     for other in path_display.spelling().problem({"conflicts": granted.get("besides", ())})["conflicts"]:
         if not other["worktree"] and claiming.is_inside(other, context.hub):
             continue  # the claim belongs to the `run` that started this command, so it does not block us
-        location = worktree_setup.root_of(context, other["worktree"]) or "the tree that all worktrees share"
+        location = worktree_setup.root_of(context, other["worktree"]) or "all worktrees"
+        holder = texts.safe(other["owner"])
         is_explicit_in_checkout = other["worktree"] and ClaimKind.of(other["task_id"]) is ClaimKind.EXPLICIT
         # `project()` is None unless the repository belongs to a team.
         if is_explicit_in_checkout and context.checkout.project() is None:
             effect = (
-                "Your claim does not stop its holder from committing the files that it had first. "
-                "You cannot commit those there until it has released them."
+                f"{holder} can still commit the files that {holder} claimed before you. "
+                f"You cannot commit them in that worktree until {holder} releases them."
             )
         elif other["worktree"]:
             effect = "Neither of you can commit it there before the other has released it."
         elif context.checkout.project() is None:
-            effect = "Until that is released, you can commit only the files that an explicit claim of yours had first."
+            effect = (
+                f"You cannot commit the files in that claim until {holder} releases it, "
+                f"except those that you had claimed explicitly before {holder} did."
+            )
         else:
             effect = "Neither of you can commit it here before the other has released it."
         yield (

@@ -52,8 +52,9 @@ def test_a_wait_for_a_shared_claim_ends_with_its_release(box, second):
 def test_an_earlier_claim_can_be_renewed_handed_over_and_committed(box, repo, second):
     box.done("synapse-git", "claim", "src/a.py", "-t", "speed", agent="bob", cwd=second)
     later = box.synapse("claim", "--shared", "src", "-t", "login", agent="ana")
-    assert later.code == 0 and "does not stop its holder from committing" in later.err
-    assert "You cannot commit those there" in later.err and "bob" in commit(box, "ana", "src/a.py", second).err
+    assert later.code == 0 and "bob can still commit the files that bob claimed before you" in later.err
+    assert "You cannot commit them in that worktree" in later.err
+    assert "bob" in commit(box, "ana", "src/a.py", second).err
 
     box.done("synapse-git", "claim", "src/a.py", "-t", "speed", agent="bob", cwd=second)
     assert box.synapse("claim", "--add", "src/b.py", "-t", "speed", agent="bob", cwd=second).code == 1
