@@ -196,7 +196,9 @@ def test_recover_restores_lines_that_a_fixer_overwrote_to_their_owners(box, pair
 
 def test_a_working_agents_line_may_be_extended_and_corrections_are_reported(box, repo, pair):
     one, two = pair
-    assert "a committed call" in two.edit(FILE, "(body)", "(body, retries=3)", check=False).refusal
+    assert (
+        "a call or list that is already committed" in two.edit(FILE, "(body)", "(body, retries=3)", check=False).refusal
+    )
     one.edit(FILE, "line(5)", "line(5, loud)")
     assert "add arguments or items" in two.edit(FILE, "loud)", "not loud)", check=False).refusal
     assert "rewrote" not in two.edit(FILE, "loud)", "loud, retries=3)").told

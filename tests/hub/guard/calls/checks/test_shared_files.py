@@ -159,7 +159,7 @@ def test_two_agents_add_to_a_changelog_and_keep_their_lines(box, pair):
     assert box.synapse("status", "--json").json()["claims"] == []
 
     denied = two.edit("CHANGELOG.md", "- one", "- mine", check=False).refusal
-    assert "lines of claude-1 in CHANGELOG.md (SCOPE_CONFLICT)\n  added: - one\n" in denied
+    assert "lines of claude-1 in CHANGELOG.md (SCOPE_CONFLICT)\n  claude-1 added: - one\n" in denied
     assert "claude-1" in two.write("CHANGELOG.md", "- old\n- two\n", check=False).refusal
     assert "claude-1" in two.run("echo '- only mine' >CHANGELOG.md", check=False).refusal
     for command in ("git commit -qam two", "git commit -qm two CHANGELOG.md", "git add -A && git commit -qm two"):
