@@ -66,7 +66,7 @@ class Briefing:
         """Tell the agent once what its worktree lacks, how far behind it is, and how to finish there."""
         self._environment(run.agent, here.outer)
         worktree_notices.tell_of_base(self._sessions, run, here)
-        worktree_notices.mention_land(self._notices, run.agent, here)
+        worktree_notices.mention_land(self._notices, run, here)
 
     def problems(self, agent: str, here: Checkout) -> None:
         """Tell the agent once about each problem that weakens the protection of uncommitted work."""

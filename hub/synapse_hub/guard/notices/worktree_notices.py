@@ -7,6 +7,7 @@ line that commits, rebases and tests in one tool call. Start at `tell_of_base`.
 from __future__ import annotations
 
 import os
+import re
 from contextlib import suppress
 
 from synapse_git.agents.agent_names import session_of
@@ -42,6 +43,7 @@ synapse-git: If the push was rejected because {base} has moved, update, test and
   {start}synapse-git {rebase} && TESTS && git push …
 `land --rebase` is `git rebase`, but keeps both sides' changelog entries."""
 _SHELLS_WITHOUT_PIPEFAIL = ("sh", "dash", "fish")
+_PLAIN_LAND = re.compile(r"\bsynapse-git land\s*($|[;&|])")
 
 
 def tell_of_base(sessions: Sessions, run: HookRun, here: Checkout) -> None:
@@ -170,13 +172,17 @@ def _fetch(here: Checkout, distance: BaseDistance) -> str:
     return f"git fetch -q {texts.shell(distance.remote)}; " if distance.remote else ""
 
 
-def mention_land(notices: Notices, agent: str, here: Checkout) -> None:
+def mention_land(notices: Notices, run: HookRun, here: Checkout) -> None:
     """Tell an agent in a worktree, once, if branches here are finished with `land`. Raises: CheckoutError."""
-    if here.git_dir == here.common_dir or notices.has_told(agent, "land"):
+    if here.git_dir == here.common_dir or notices.has_told(run.agent, "land"):
         return
     advice = _landing_advice(here)
-    if advice and not mainlines.read(here.common_dir).is_long_lived(checkout.branch(here.git_dir)):
-        notices.say(agent, f"synapse-git: You are in a worktree. {advice}", ["land"])
+    if not advice or mainlines.read(here.common_dir).is_long_lived(checkout.branch(here.git_dir)):
+        return
+    if _PLAIN_LAND.search(run.event.command) and not remotes.uses_pull_requests(here.settings):
+        notices.remember(run.agent, ["land"])  # the agent already uses the command that we would advise
+    else:
+        notices.say(run.agent, f"synapse-git: You are in a worktree. {advice}", ["land"])
 
 
 def _landing_advice(here: Checkout) -> str:

@@ -119,6 +119,18 @@ def test_only_the_blocks_that_have_changed_are_named(earlier, now, ranges):
     assert list(changed_files._ranges(lines, {ana}, b"".join(earlier))) == ranges
 
 
+def test_an_agent_that_has_just_landed_is_not_advised_to_land(box, repo):
+    box.done("git", "worktree", "add", "-q", "../left")
+    agent = SimulatedAgent.started(box, repo.parent / "left")
+    agent.run("git commit -q --allow-empty -m left")
+    box.done("git", "config", "synapse.land.test", "true")
+
+    landed = agent.run("synapse-git land")
+
+    assert "landed left" in landed.result.text
+    assert "do not merge by hand" not in landed.told + agent.run("true").told
+
+
 def test_a_worktree_agent_is_notified_of_land_and_only_real_conflicts(box, repo):
     commit_text(box, "text")
     for name in ("left", "right"):
