@@ -150,7 +150,10 @@ def without_caches(paths: Iterable[str]) -> list[str]:
 
 def left_out_note(paths: Sequence[str]) -> str:
     shown = texts.few([*map(repo_paths.show, paths)], _MOST_NAMED)
-    return f"Git ignores {shown}, which was not copied. Build there, or list what is needed in {INCLUDE_FILE}"
+    advice = f"To have an ignored path copied, list it in {INCLUDE_FILE}. If it is build output, build there instead"
+    if len(paths) == 1:
+        return f"Git ignores {shown}, so it was not copied. {advice}"
+    return f"Git ignores {shown}, so they were not copied. {advice}"
 
 
 def not_ignored_in(root: str, paths: Collection[str]) -> list[str]:
