@@ -53,7 +53,7 @@ def advice(invocation: LandContext, candidate: Candidate, in_the_way: Collection
     if invocation.test_command and not is_tested:
         sentences.append("This skips the tests.")
     if any(state in _STAGED_EDITS for state in states.values()):
-        sentences.append("Staged changes become unstaged.")
+        sentences.append("If you merge by hand, staged changes will become unstaged.")
     command = f"git -C {texts.shell(main.root)} merge --ff-only --autostash {texts.shell_operand(revision)}"
     sentences.append(f"Until {main.shown} moves, you can run: {command}")
     return " ".join(sentences)

@@ -36,7 +36,7 @@ def test_the_printed_merge_uses_the_rebased_and_tested_commit(edited):
     edited.sh("echo more >>other; echo new >new; git add other new")
     edited.tests(f"cp {edited.root.parent}/mine {edited.root}/n")
     fix = edited.outcome("one")["fix"]
-    assert "Staged changes become unstaged" in fix and "skips the tests" not in fix
+    assert "staged changes will become unstaged" in fix and "skips the tests" not in fix
     run_printed_merge(edited, fix)
     assert [edited.at("main")] == edited.tested()
     assert edited.status().splitlines()[1:] == [" M n", "A  new", " M other"]
