@@ -77,6 +77,7 @@ def test_an_unchecked_commit_or_push_is_reported_as_unchecked_not_as_an_override
     assert pushed.code == 0 and "this push was not checked" in pushed.err and "working on" not in pushed.err
     a.done("synapse-git", "hub", "start")
     until(lambda: "was not checked against your claim" in a.synapse("inbox", agent="ana").out, PROMPTLY_S)
+    assert "To see if it happened, ask: synapse-git send --to b/ben" in a.synapse("inbox", agent="ana").out
     for host in team:
         logged = host.synapse("log").out
         assert "ben made an unchecked change (commit) on src/a.py" in logged and "overrode" not in logged
