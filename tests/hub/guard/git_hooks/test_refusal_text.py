@@ -69,6 +69,14 @@ def test_a_commit_with_a_temporary_index_is_advised_to_name_the_free_files(box: 
     assert advised(box, conflict(), index=index) == "Every file in this commit is claimed by someone else."
 
 
+def test_a_shared_claim_covers_a_file_with_capitals_in_its_name(box: Box) -> None:
+    box.cwd = box.init()
+    box.write("NOTES.md")
+    box.done("git", "add", "-A")
+    said = advised(box, conflict("NOTES.md", worktree=""), index="index.lock", total=1)
+    assert said == "Every file in this commit is claimed by someone else."
+
+
 def test_a_claim_on_the_whole_tree_reports_that_nothing_else_is_staged(box: Box, staged: Path) -> None:
     said = advised(box, conflict(), total=62)
     assert said == "Nothing else is staged.\nLeave it out:  git restore --staged -- ."

@@ -379,9 +379,9 @@ def _claimed_files(conflicts: Sequence[Mapping[str, Any]], change: ChangeContext
     in_worktree = Paths(
         [path for conflict in conflicts if conflict["worktree"] for path in _paths_of_conflict(conflict)]
     )
-    in_all_worktrees = Paths(
-        [path for conflict in conflicts if not conflict["worktree"] for path in _paths_of_conflict(conflict)]
-    )
+    shared = [path for conflict in conflicts if not conflict["worktree"] for path in _paths_of_conflict(conflict)]
+    # A shared claim keeps the spelling that its holder typed, but is compared without regard to case and accents.
+    in_all_worktrees = Paths([repo_paths.fold(path, case=True, compose=True) for path in shared])
     return {
         name: None
         for name, path in zip(change.listed, change.spelled, strict=True)
