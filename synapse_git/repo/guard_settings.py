@@ -354,7 +354,7 @@ def _unknown_keys_warning(path: str, unknown: Sequence[str]) -> str:
     if any(_normalized(key.rpartition(".")[2]) in ("namespace", "namespaces") for key in unknown):
         names = texts.few([texts.safe(key) for key in unknown])
         return (
-            f"{path}: synapse-git ignores {names}. This file cannot set up a team. "
+            f"{path}: the guard ignores {names}. This file cannot set up a team. "
             "To start one: synapse-git team init NAMESPACE    To join one: synapse-git team join URL"
         )
     misplaced, git_keys, unrecognised = [], [], []
@@ -367,15 +367,15 @@ def _unknown_keys_warning(path: str, unknown: Sequence[str]) -> str:
     sentences = []
     if misplaced:
         sentences.append(
-            f"synapse-git ignores {texts.few(misplaced)} in this file. "
+            f"the guard ignores {texts.few(misplaced)} in this file. "
             f"Use `git config` to set {texts.few(git_keys)} instead"
         )
     if unrecognised:
         sentences.append(
-            f"synapse-git ignores {texts.few(unrecognised)}, which it does not know. "
+            f"this release ignores {texts.few(unrecognised)}, which it does not know. "
             "Upgrade synapse-git if the file was written for a newer release, or else check the spelling"
         )
-    return f"{path}: {'. '.join(sentences)}"
+    return f"{path}: {'; '.join(sentences)}"
 
 
 def _load(path: str) -> dict[str, object]:
