@@ -52,7 +52,11 @@ class StagedCheck:
         warnings += policy.warnings
         if unjoined := guard_settings.unjoined_team(here, policy):
             warnings.append(f"warning: {unjoined}")
-        if policy.unclaimed == "allow" and author.person and not self._claims.anybody_else(author, here):
+        nothing_can_object = (
+            policy.unclaimed == "allow" and author.person and not self._claims.anybody_else(author, here)
+        )
+        # The full check also extends the author's leases on the committed files, so it has to run if one is due.
+        if nothing_can_object and not self._claims.has_lease_to_extend(author):
             # Have the hub watch for the commit, so that it can record the author and end the finished claims.
             self._after_commit.expect(here, author)
             return warnings

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import os
 import shutil
+import time
 from pathlib import Path
 
 import pytest
 
+from synapse_git.client import hub_client
 from tests.support.box import Box
 from tests.support.hooking import allowed, claim, picture, refused
+from tests.support.waiting import until
 
 
 @pytest.fixture
@@ -301,3 +304,14 @@ def test_the_advised_unstage_command_handles_unprintable_names(box: Box, repo: P
     hint = next(line for line in ended.err.splitlines() if line.startswith("Leave it out:"))
     box.done("bash", "-c", hint.partition(":")[2])
     assert box.done("git", "diff", "--cached", "--name-only") == ""
+
+
+def test_a_commit_extends_the_only_claim_in_the_repository(box: Box, repo: Path) -> None:
+    """With no other holder, the commit needs no check. But its author's lease must not run out."""
+    box.write("src/a.py", "changed before the claim, so that the watcher extends nothing\n")
+    box.done("git", "add", "src/a.py")
+    box.done("synapse-git", "claim", "src/a.py", "--ttl", "60s", agent="ana")
+    (granted,) = hub_client.claims(box.env)
+    time.sleep(16)  # a lease is extended only once a quarter of it has passed
+    box.done("git", "commit", "-qm", "Change a", agent="ana")
+    until(lambda: hub_client.claims(box.env)[0]["lease_expires_at"] > granted["lease_expires_at"] + 15)
