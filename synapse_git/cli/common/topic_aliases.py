@@ -231,6 +231,7 @@ TERMS = {
     "task": "concepts tasks",
     "tied": "how-to/review changes-that-depend-on-each-other",
     "touch-up": "how-to/share two-agents-in-one-file",
+    "typed claim": "concepts claims",
     "unfinished task": "how-to/claims run-a-command-under-a-claim",
     "verdict": "reference/rules",
     "watermark": "reference/routes post-v2ack",
