@@ -28,7 +28,8 @@ def test_status_has_a_row_for_each_worktree_the_most_urgent_first(day):
         "own own 1 ahead last commit: Mine",
         "shop-coupons coupons claude-1 working +12 -1 1 ahead Now test it",
         "shop (here) main",
-        "shop-invoices invoices claude-3 idle landed Print invoices as t…",
+        "shop-invoices invoices claude-3 idle landed",
+        "task: Print invoices as text",
     ]
     assert max(map(len, text.splitlines())) <= 100 and str(day.home) not in text
     assert "Try again: synapse-git land search" in text
