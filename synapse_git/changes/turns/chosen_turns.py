@@ -157,7 +157,7 @@ class TurnWork(Work):
                 return True
         return False
 
-    def _with_adjusted_owners(self, path: str, state: FileState) -> FileState:
+    def _with_chosen_writers(self, path: str, state: FileState) -> FileState:
         """Override `Work`'s method: return ``state`` with the agent's changes attributed to its turns."""
         key = (path, state.base, state.copy.blob)
         if key not in self._known:

@@ -610,7 +610,7 @@ class Work:
             state = replace(state, ownership=ownership)
         if self._viewpoint and any(map(self._viewpoint.successor, state.ownership.owners)):
             state = replace(state, ownership=state.ownership.relabelled(self._viewpoint.writer))
-        state = self._with_uncertain_resolved(path, state)
+        state = self._with_chosen_writers(path, state)
         if doubt := self.taken_doubts.get(path):
             state = replace(state, ownership=doubt.applied_to(state.ownership))
         if self.corrected_agents is None:
@@ -620,7 +620,8 @@ class Work:
             self.corrected_paths.add(path)
         return replace(state, ownership=ownership)
 
-    def _with_uncertain_resolved(self, path: str, state: FileState) -> FileState:
+    def _with_chosen_writers(self, path: str, state: FileState) -> FileState:
+        """Give the file's uncertain changes to the writers that were chosen for it. `TurnWork` overrides this."""
         names = self._preferred_writers_by_path.get(path) or self._preferred_writers_by_path.get(glob.escape(path))
         if not names:
             return state
