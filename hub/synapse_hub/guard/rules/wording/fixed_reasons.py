@@ -227,7 +227,7 @@ def setting(command: str, forbidden: Setting) -> Explanation:
         return Explanation(reason, ("For a bare copy:  git clone --bare . ../NAME.git",))
     reason = f"{command} would change {texts.safe(key)} for all worktrees, and so for everybody's commits."
     assignment = texts.shell(f"{key}={value or 'VALUE'}")
-    return Explanation(reason, (f"To set it for one commit:  git -c {assignment} commit",))
+    return Explanation(reason, (f"For one commit only:  git -c {assignment} commit",))
 
 
 def privileged(command: str, forbidden: Privileged) -> Explanation:
