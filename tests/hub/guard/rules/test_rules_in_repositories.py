@@ -64,7 +64,7 @@ def test_damage_to_the_git_dir_or_the_guard_is_refused(box, repo):
     assert "git config KEY" in agent.write(".git/config", check=False).refusal
     assert linked.run(way(linked.dry_run("git config user.email a@b").reason, "For one") + " --allow-empty -qm x").ok
     assert "synapse-git land" in linked.dry_run("git update-ref refs/heads/main HEAD").reason
-    assert linked.run(way(linked.dry_run("git update-ref refs/heads/main HEAD").reason, "Move it")).ok
+    assert linked.run(way(linked.dry_run("git update-ref refs/heads/main HEAD").reason, "To move")).ok
     assert sh(box, repo, "git log -1 --format=%ae") == "a@b\n"
 
 
