@@ -4,7 +4,7 @@ import signal
 import subprocess
 import sys
 import threading
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import synapse_git
 
@@ -57,6 +57,9 @@ def work(name: str, paths: list[str], prompt: str) -> None:
 signal.signal(signal.SIGINT, interrupt)
 with ThreadPoolExecutor() as pool:
     attempts = {name: pool.submit(work, name, *details) for name, details in TASKS.items()}
+    # Any thread may receive Ctrl-C, but Python runs the handler only in this one. So this thread must keep waking up.
+    while wait(attempts.values(), timeout=0.05).not_done:
+        pass
 for name, attempt in attempts.items():
     print(f"{name}: {attempt.exception() or 'done'}")
 sys.exit(any(attempt.exception() for attempt in attempts.values()))

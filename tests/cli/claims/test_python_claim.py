@@ -34,6 +34,15 @@ with synapse_git.claim("src"):
         sys.stdin.read()
     os.kill(os.getpid(), 9)
 """
+FLEET_WITH_CTRL_C_IN_A_THREAD = """
+import os, runpy, signal, sys, threading, time
+def interrupt_this_thread():
+    while not os.path.exists("src/half"):
+        time.sleep(0.01)
+    signal.pthread_kill(threading.get_ident(), signal.SIGINT)
+threading.Thread(target=interrupt_this_thread, daemon=True).start()
+runpy.run_path(sys.argv[1])
+"""
 STAND_IN = """#!/bin/sh
 for folder in $(echo "${2##*:}" | tr -d ,); do echo $SYNAPSE_TASK >>$folder/done; done
 [ $SYNAPSE_TASK != search ]
@@ -67,6 +76,15 @@ def test_the_examples_commit_nothing_after_ctrl_c(box, repo):
         assert ended.returncode != 0 and box.done("git", "rev-list", "--branches") == before, ended
     assert "half" in (repo / "src/a.py").read_text()
     assert "Add a login" not in box.done("synapse-git", "log")
+
+
+def test_the_example_fleet_stops_when_another_thread_receives_the_ctrl_c(box, repo):
+    claude = box.write("stand-in/claude", "#!/bin/sh\ntouch src/half docs/half; sleep 2\n", cwd=box.home)
+    claude.chmod(0o755)
+    before = box.done("git", "rev-list", "--branches")
+    line = [sys.executable, "-c", FLEET_WITH_CTRL_C_IN_A_THREAD, DOCS / "fleet.py"]
+    ended = box.run(*line, env={"PATH": f"{claude.parent}:{box.env['PATH']}"})
+    assert ended.code == 1 and box.done("git", "rev-list", "--branches") == before, ended.text
 
 
 def test_the_example_worker_lands_only_claimed_files_on_master(box, repo):
