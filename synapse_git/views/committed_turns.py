@@ -82,7 +82,11 @@ class CommittedTurns:
             return False
         on_disk = self._versions.load(VersionRef.of_copy(path, state.copy))
         at_head = self._at_head(path)
-        if on_disk is None or at_head is None or on_disk == new:
+        if on_disk is None or at_head is None:
+            return True
+        if on_disk == at_head:  # the file was just committed, and the hub has not recorded that yet
+            return False
+        if on_disk == new:
             return True
         return _lines_in_effect(old, new, on_disk) > _lines_in_effect(old, new, at_head)
 

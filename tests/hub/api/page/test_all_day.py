@@ -4,6 +4,7 @@ from contextlib import ExitStack
 
 import pytest
 
+from synapse_git.views import review
 from tests.hub.api.page.daily_work import another_session, commit_all
 from tests.hub.api.page.visits import Visit
 from tests.support import shop
@@ -90,6 +91,13 @@ def test_a_discarded_turn_is_not_marked_committed(box, agent):
     visit = Visit(box, link(box))
     listed = visit.get("turns", **visit.shown()[0]).json()["turns"]
     assert [row["prompt"] for row in listed if row["committed"]] == ["Second try"]
+
+
+def test_a_turn_is_marked_committed_before_the_hub_has_recorded_the_commit(box, agent):
+    box.done("synapse-git", "hub", "stop")
+    box.done("git", "-c", "core.hooksPath=/dev/null", "commit", "-qam", "list")
+    listed = review.turns_of(box.env, str(box.cwd), "claude-1")
+    assert [row.prompt for row in listed if row.committed] == ["First wish"]
 
 
 def test_the_uncommitted_view_hides_a_redo_after_a_later_undo(box, agent):
