@@ -41,6 +41,9 @@ SECTIONS = {
     "troubleshooting": {
         "say-yes": "reference/consent",
     },
+    "how-to/claims": {
+        "reserve-a-name": "reference/claim-details reserve-a-name",
+    },
     "how-to/install": {
         "in-a-container-or-a-cloud-session": "how-to/install containers-and-cloud-sessions",
     },
@@ -49,6 +52,8 @@ SECTIONS = {
         "give-each-agent-a-worktree-and-finish-its-branch": "how-to/land",
         "start-the-agents": "how-to/worktrees start-the-agents",
         "what-a-new-worktree-gets": "how-to/worktrees what-a-new-worktree-gets",
+        "how-a-pull-differs-from-gits": "reference/land-details how-a-pull-differs-from-gits",
+        "inherited-commits": "reference/land-details inherited-commits",
     },
     "how-to/see": {
         "live-in-the-terminal": "how-to/see the-live-view",
@@ -212,6 +217,7 @@ TERMS = {
     "hook": "concepts the-hub-and-the-hooks",
     "incarnation": "reference/events incarnation_started",
     "line owner": "how-to/review who-wrote-it",
+    "loop": "how-to/claims run-an-agent-in-a-loop",
     "loss": "how-to/recover",
     "may be yours": "how-to/review who-wrote-it",
     "namespace ownership": "how-to/team start-a-team",
