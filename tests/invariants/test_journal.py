@@ -19,7 +19,7 @@ from synapse_hub.core.commands import ExpireDue, ProbeJournal, RecordEvent, Reco
 from synapse_hub.core.events import GuardDenied, Holder
 from synapse_hub.core.state import State
 from synapse_hub.journal.journal import Journal, JournalBroken
-from synapse_hub.journal.rows_and_snapshots import Record
+from synapse_hub.journal.rows_and_snapshots import Record, chain
 from synapse_hub.journal.sqlite_store import SqliteStore
 from synapse_hub.writer import Answered
 from tests.hub.services import FakeClock, give, keyed, running, take
@@ -323,11 +323,11 @@ def test_a_torn_mark_falls_back_to_the_other_slot(written: Path) -> None:
 
 def test_an_unknown_kind_of_event_stops_the_replay(written: Path) -> None:
     """The hub must not run on a newer version's journal that it understands only in part."""
-    journal = Journal(str(written))
-    journal.replay()
-    journal.close()
-    damaged(written, "UPDATE events SET kind = 'from_the_future' WHERE seq = 5")
-    with pytest.raises(JournalBroken):
+    with closing(SqliteStore(str(written / "journal.db"))) as store:
+        *_, last = store.replay(0)
+        fields = (last.seq + 1, last.incarnation, "batch", "from_the_future", b'{"kind": "from_the_future"}')
+        store.append([Record(*fields, chain(last.hash, *fields))])
+    with pytest.raises(JournalBroken, match="unknown kind from_the_future"):
         replayed(written)
 
 

@@ -79,7 +79,8 @@ def test_hook_commands_are_wrapped_in_sh_c(box: Box, repo: Path) -> None:
     """Codex and Cursor run hooks in the user's shell, whose syntax may differ from that of `sh`."""
     for name in ("codex", "cursor"):
         said = json.loads(box.done("synapse-git", "agents", "print", name))["hooks"]
-        lines = re.findall('"command": "([^\\n]*)",?', json.dumps(said))
+        lines = re.findall('"command": "(.*)', json.dumps(said, indent=1))
+        assert len(lines) >= len(said) > 0
         assert all(line.startswith("sh -c '") for line in lines)
 
 
