@@ -25,7 +25,7 @@ from synapse_git.languages.source import Anchor, Source
 
 _COMMENTS = (b"#", b"//", b"/*", b"*")
 _REWRITE = "one change rewrites the other"
-_TOUCH = "both changes are in the same statement or block"
+_TOUCH = "both changes are in the same statement, block or section"
 
 
 def find_dependencies(cut: Cut) -> Iterator[tuple[range, Dependency]]:

@@ -169,3 +169,8 @@ def test_a_use_that_was_written_before_the_definition_does_not_stop_its_undo(box
     repo.edit("bob", "a.py", "x = 1\n", "x = 1\ndef gross(): ...\n")
     repo.write("you", "notes.py", "y = 2\n")
     assert repo.undo("bob", last=last).left == []
+
+
+def test_a_line_under_a_replaced_heading_is_said_to_be_in_the_same_section(box):
+    (tie,) = plan(written(box, {"a.md": "A-# Shop|A+# Store|B+Open all day"}), "bob").ties
+    assert "section" in tie.detail
