@@ -26,8 +26,8 @@ def interrupt(*_: object) -> None:
 
 
 def stop_if_interrupted() -> None:
-    """Fail the task after Ctrl-C."""
-    if interrupted.is_set():
+    """Fail the task after Ctrl-C. The handler runs in the main thread, so give that thread a moment."""
+    if interrupted.wait(1):
         raise InterruptedError("interrupted")
 
 

@@ -40,6 +40,7 @@ def interrupt_this_thread():
     while not os.path.exists("src/half"):
         time.sleep(0.01)
     signal.pthread_kill(threading.get_ident(), signal.SIGINT)
+    open("../signalled", "w").close()
 threading.Thread(target=interrupt_this_thread, daemon=True).start()
 runpy.run_path(sys.argv[1])
 """
@@ -79,7 +80,8 @@ def test_the_examples_commit_nothing_after_ctrl_c(box, repo):
 
 
 def test_the_example_fleet_stops_when_another_thread_receives_the_ctrl_c(box, repo):
-    claude = box.write("stand-in/claude", "#!/bin/sh\ntouch src/half docs/half; sleep 2\n", cwd=box.home)
+    exits_at_once = "#!/bin/sh\ntouch src/half docs/half; until [ -e ../signalled ]; do sleep 0.01; done\n"
+    claude = box.write("stand-in/claude", exits_at_once, cwd=box.home)
     claude.chmod(0o755)
     before = box.done("git", "rev-list", "--branches")
     line = [sys.executable, "-c", FLEET_WITH_CTRL_C_IN_A_THREAD, DOCS / "fleet.py"]
