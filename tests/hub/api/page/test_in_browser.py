@@ -208,16 +208,39 @@ def test_read_only_links_marking_as_seen_and_a_stopped_hub(box, agent, chromium)
         assert on_disk(box) == start and "v10 = 1" in page.text()
 
 
-def test_six_claims_show_their_paths_without_scrolling(box, agent, chromium):
-    for number in range(5):
-        box.done("synapse-git", "claim", f"docs/{number}.md", "-t", f"page{number}", agent=f"writer{number}")
+def claim_pages(box, count, *options):
+    for number in range(count):
+        box.done("synapse-git", "claim", f"docs/{number}.md", "-t", f"page{number}", *options, agent=f"writer{number}")
+
+
+@pytest.mark.parametrize("ttl", ["1h", "2d"])
+def test_six_claims_show_their_paths_without_scrolling(box, agent, chromium, ttl):
+    """A claim that expires on another day shows the date too, so its row is taller."""
+    claim_pages(box, 5, "--ttl", ttl)
     with chromium.opened(link(box)) as page:
         page.resize(1280, 800)
         page.wait_for("docs/4.md")
+        page.wait_for("v10 = 1")
         *named, automatic = page.texts("#held .path")
         assert sorted(named) == [f"docs/{number}.md" for number in range(5)]
         assert ODD_NAME in automatic
         assert page.run("held.scrollHeight <= held.clientHeight && held.getBoundingClientRect().bottom < innerHeight")
+
+
+def test_many_turns_and_many_claims_get_half_of_the_column_each(box, agent, chromium):
+    claim_pages(box, 8)
+    for number in range(2, 9):
+        with turn(agent, f"Set it to {number}"):
+            agent.write("app.py", with_values(v10=number))
+    with chromium.opened(link(box)) as page:
+        page.resize(1280, 800)
+        page.wait_for("docs/7.md")
+        page.wait_for("Turn 8")
+        assert page.run("turns.offsetHeight") == pytest.approx(page.run("claims.offsetHeight"), abs=1)
+        for name in ("turn-list", "held"):
+            listed = f"document.getElementById('{name}')"
+            assert page.run(f"{listed}.scrollHeight > {listed}.clientHeight")
+            assert page.run(f"{listed}.getBoundingClientRect().bottom < innerHeight")
 
 
 _NESTED_SCROLLERS = """(() => {
