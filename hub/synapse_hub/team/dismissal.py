@@ -32,5 +32,6 @@ def refusal(owner: str, namespace: str) -> Refusal:
         "NOT_AUTHORISED",
         f"{owner} has removed this machine from {namespace}, or has ended that team",
         "To come back, use `team join` with a new token. "
-        f"To work alone without this message: synapse-git team leave {texts.shell_operand(namespace)}",
+        "To work alone, with local claims and without this message: "
+        f"synapse-git team leave {texts.shell_operand(namespace)}",
     )

@@ -38,6 +38,18 @@ def test_the_help_says_what_a_team_is_for_and_lists_transfer(box):
     assert "conflicts" in shown and re.search(r"^  transfer ", shown, re.MULTILINE)
 
 
+def test_a_removed_machine_can_claim_again_after_the_command_that_remove_prints(box, tmp_path):
+    with pair(box, tmp_path) as (a, b):
+        until(lambda: "(version" in a.synapse("team", "status").out, PROMPTLY_S)
+        removed = a.done("synapse-git", "team", "remove", NAMESPACE, "b")
+        advised = re.search("claim files again, it must type: (.*)", removed)[1]
+        claim = ("claim", "login.py", "-t", "login", "--agent", "bob")
+        refused = b.synapse(*claim)
+        assert refused.code == 1 and advised in refused.text
+        b.done("sh", "-c", advised)
+        assert b.synapse(*claim).code == 0
+
+
 def test_remove_adds_a_caveat_if_the_machines_version_is_unknown(box, tmp_path):
     """A removed machine works alone from then on, unless it runs 0.6.5 or older."""
     with pair(box, tmp_path) as (a, b):
