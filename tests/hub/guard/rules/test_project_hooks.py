@@ -2,6 +2,7 @@
 
 import json
 import re
+import time
 
 import pytest
 
@@ -105,6 +106,8 @@ def test_changes_written_by_an_agents_hook_go_into_its_commit(box, repo, event, 
     document["hooks"][event].append(entry)
     settings.write_text(json.dumps(document))
     box.write("earlier.txt", "by the person\n")
+    # File timestamps are coarse. A file saved only milliseconds before a hook starts may have been written by the hook.
+    time.sleep(0.2)
     box.done("synapse-git", "hub", "start")
 
     agent = SimulatedAgent.started(box, route=OwnProcess)
