@@ -42,7 +42,7 @@ def test_a_removed_machine_can_claim_again_after_the_command_that_remove_prints(
     with pair(box, tmp_path) as (a, b):
         until(lambda: "(version" in a.synapse("team", "status").out, PROMPTLY_S)
         removed = a.done("synapse-git", "team", "remove", NAMESPACE, "b")
-        advised = re.search("claim files again, it must type: (.*)", removed)[1]
+        advised = re.search("claim files again, its user must run: (.*)", removed)[1]
         claim = ("claim", "login.py", "-t", "login", "--agent", "bob")
         refused = b.synapse(*claim)
         assert refused.code == 1 and advised in refused.text
