@@ -1,0 +1,102 @@
+"""Tests which texts count as secrets. The tokens are generated, so that no scanner finds one in this file."""
+
+import base64
+import random
+import string
+import time
+import uuid
+
+import pytest
+
+from synapse_git.base import secret_text
+
+ALPHANUMERIC = string.ascii_letters + string.digits
+
+
+def drawn(length, alphabet=ALPHANUMERIC, seed=1):
+    return "".join(random.Random(seed).choices(alphabet, k=length))
+
+
+HEX = drawn(40, "0123456789abcdef")
+BASE64 = base64.b64encode(random.Random(1).randbytes(48)).decode()
+PRIVATE = "PRIVATE KEY-----"
+
+
+@pytest.mark.parametrize(
+    ("text", "secret"),
+    [
+        ("Test it with {}, then stop.", "ghp_" + drawn(36)),
+        ("OPENAI={}", "sk-proj-" + drawn(48)),
+        ("id = {}", "AKIA" + drawn(16, string.ascii_uppercase)),
+        ("jwt {}", f"eyJ{drawn(20)}.eyJ{drawn(40)}.{drawn(43)}"),
+        ("client = Shop('{}')", "shopkey_" + drawn(25)),
+        ('API_KEY = "{}"', HEX),
+        ("Authorization: Bearer {}", HEX),
+        ('"apiKey": "{}",', str(uuid.UUID(HEX[:32]))),
+        ("AWS_SECRET_ACCESS_KEY={}", f"{drawn(13)}/{drawn(12, seed=2)}/{drawn(13, seed=3)}"),
+        ("postgres://shop:{}@db/shop", "glacier"),
+        ("redis://:{}@cache:6379", "p@ss-Word"),
+        ("https://api.shop.test/v1?access_token={}", HEX),
+        ("https://hooks.chat.{}", "test/services/T01/B02/" + drawn(24)),
+        ("DB_PASSWORD={}\r", "hunter22"),
+        ("  password: {}", "Gl4cier-Owl"),
+        ("password: str = '{}'", "Glacier!Owl"),
+        ("'password' => '{}',", "Tr0ub4dor&3"),
+        ("The password is {}.", "Gl4cier-Owl"),
+        ("mysql --password {} shop", "hunter22"),
+        ("key:\n{}\nthanks", f"-----BEGIN OPENSSH {PRIVATE}\n{BASE64}\nabc=\n-----END OPENSSH {PRIVATE}"),
+        ("cut off: {}", f"-----BEGIN {PRIVATE}\nabc"),
+    ],
+)
+def test_a_secret_is_found_and_masked(text, secret):
+    assert secret_text.find(text.format(secret)) == [secret]
+    masked = secret_text.masked(text.format(secret))
+    assert masked == text.format("***") == secret_text.masked(masked)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        f"Revert {HEX}, and do not push",
+        f'hash = "sha256:{HEX}{HEX[:24]}"',
+        f'"integrity": "sha512-{BASE64}"',
+        f"example.com/mod v1.2.3 h1:{BASE64}",
+        f"ssh-ed25519 {BASE64} ana@laptop",
+        f"-----BEGIN CERTIFICATE-----\n{BASE64}\n{BASE64}\n-----END CERTIFICATE-----",
+        f'<img src="data:image/png;base64,{BASE64}">',
+        f"See https://docs.shop.test/d/{drawn(44)}/edit",
+        f"id = {uuid.UUID(HEX[:32])}",
+        'API_KEY = "fill me in"',
+        "API_KEY=your-key-123",
+        "TOKEN=${GITHUB_TOKEN_2}",
+        "token: ghp_" + "x" * 35 + "1",
+        "postgres://user:password@db, postgres://postgres:postgres@db, https://u:${PW}@host",
+        "password = os.environ.get('DB2_PASSWORD')",
+        "token = oauth2_token",
+        "secret = config.s3.secret",
+        "private_key = '/etc/ssl/server2.key'",
+        "max_tokens = 100000",
+        "cache.get(key='user2024')",
+        "Make the tests pass python3, and add auth: oauth2",
+        "parseHTTP2HeaderBlockFragmentsV2 = test_utf8_to_utf16_on_x86_64",
+        "src/v2/API/a1/B2/c3/D4/e5/F6/g7.py",
+        "git@github.com:shop/shop.git and http://localhost:8080/a@b",
+    ],
+)
+def test_ordinary_text_is_kept(text):
+    assert secret_text.masked(text) == text
+
+
+def test_nearly_all_random_tokens_are_found_without_a_name():
+    tokens = [drawn(32, seed=seed) for seed in range(1000)]
+    assert sum(secret_text.find(f"use {token} here") == [token] for token in tokens) >= 950
+
+
+@pytest.mark.parametrize("unit", ["a", "aB1", "eyJ", "key=", "://a:", "https://", "sk-", "-----BEGIN ", "token ", "A_"])
+def test_the_time_is_linear_in_the_text(unit):
+    def cost(count):
+        began = time.process_time()
+        secret_text.masked(unit * count)
+        return time.process_time() - began
+
+    assert cost(40_000) < 30 * max(cost(4_000), 0.005)
