@@ -24,7 +24,7 @@ from synapse_hub.guard.claims.commit_check import CommitCheck
 from synapse_hub.guard.claims.guard_log import GuardLog
 from synapse_hub.guard.claims.proposed_change import ProposedChange
 from synapse_hub.guard.denial import Denied, Explanation
-from synapse_hub.guard.git_hooks import line_owner_check, refusal_context, stray_check
+from synapse_hub.guard.git_hooks import line_owner_check, refusal_context, secret_check, stray_check
 from synapse_hub.guard.git_hooks.inspection import NO_COMMIT, Inspection, Objector, Staged
 from synapse_hub.guard.git_hooks.line_owner_check import StagedLines
 from synapse_hub.guard.guard import Guard
@@ -82,14 +82,18 @@ class ChangeChecks:
         staged = Staged(env["GIT_INDEX_FILE"], root, options=options, reverted=reverted)
         if not self._guard.sessions.has_tool_hooks(author):
             return self.inspect(hook, change, staged)
-        lines = StagedLines(self._guard.context(change.author, change.here), change, env)
+        ctx = self._guard.context(change.author, change.here)
+        lines = StagedLines(ctx, change, env)
         # Count the holders of automatic claims as owners of the staged work, and ignore those claims, so that the user
         # can approve the commit. A claim still counts if no approval would allow committing its holder's work.
         work, exempt_paths = lines.with_claim_holders()
         staged = staged._replace(work=work, exempt_paths=exempt_paths, kept_out=line_owner_check.kept_out(work))
         inspection = self.inspect(hook, change, staged)
+        findings = [*inspection.findings]
+        if not change.overriding and not inspection.claims.problem:
+            findings += secret_check.findings(ctx, hook, change, staged, env)
         lines.expect_commit()
-        return inspection._replace(remarks=[*inspection.remarks, *lines.remarks()])
+        return inspection._replace(findings=findings, remarks=[*inspection.remarks, *lines.remarks()])
 
     def inspect_move(self, hook: HookCall, change: ProposedChange, new: str) -> Inspection:
         """Collect the objections to moving a checkout's branch to the commit ``new``."""
