@@ -63,6 +63,12 @@ class PushSettings:
                 is_pruned = (push.prunes or mirrors) and not git.commit_id(self._root, matched)
                 yield RemoteUpdate("" if is_pruned else matched, forced)
 
+    def sources(self, push: Pushes, remote: str) -> list[str]:
+        """Return the local revisions that ``push`` sends to ``remote``. A wildcard stands for the current branch."""
+        refspecs = push.refspecs or self._defaults(remote, mirrors=push.mirrors)
+        sources = [self._sides(refspec)[0] for refspec in refspecs if not refspec.startswith("^")]
+        return ["HEAD" if source == f"{HEADS}*" else source for source in sources if source]
+
     def _defaults(self, remote: str, *, mirrors: bool) -> list[str]:
         """Return the refspecs that Git uses when the command gives none."""
         if configured := self._all(f"remote.{remote}.push"):
