@@ -15,7 +15,7 @@ from starlette.responses import Response
 
 from synapse_git.base.constants import MAX_LISTED_MESSAGES
 from synapse_hub.api import responses
-from synapse_hub.api.requests import RAW, check_session, filters, number, peer, read_command
+from synapse_hub.api.requests import RAW, check_session, filters, number, peer, read_command, reader_namespace
 from synapse_hub.api.responses import UNMET
 from synapse_hub.core import notices
 from synapse_hub.core.commands import SendMessage
@@ -41,8 +41,10 @@ async def send(services: Services, request: Request) -> Response:
     # ``host`` is the hub to forward the message to, or '' if this hub stores it.
     if not peer(request) and (host := host_of(services, command.to)):
         check_session(request, services.hub.state, command.agent, services.hub.now())
-        body = json.dumps(json.loads(request.scope[RAW]) | {"to": command.to}, ensure_ascii=False).encode()
-        reply = await services.forwarder.ask(host, "/v2/messages", body)
+        fields = json.loads(request.scope[RAW]) | {"to": command.to}
+        # The sender's project may have a name that only this machine knows.
+        fields.pop("namespace", None)
+        reply = await services.forwarder.ask(host, "/v2/messages", json.dumps(fields, ensure_ascii=False).encode())
         # The other hub says that this machine is not a member of its team.
         if dismissal.is_dismissal(reply):
             reply = dismissal.refusal(host, min(services.team.shared_with(host), default=""))
@@ -71,24 +73,25 @@ async def messages(services: Services, request: Request) -> Response:
     state, now = services.claims.state(), services.hub.now()
     check_session(request, state, agent, now)
     since_seq = number(given.pop("since_seq", "0"), "since_seq")
-    page = notices.unread(state, agent, now, since_seq)[:MAX_LISTED_MESSAGES]
+    namespace = reader_namespace(request)
+    page = notices.unread(state, agent, now, since_seq, namespace)[:MAX_LISTED_MESSAGES]
     if page:
         # Record that the agent has seen these messages, so that they are not announced to it as new.
         services.mention(agent, page[-1].seq)
     document = {
         "messages": [message.document() for message in page],
-        "pending": len(notices.unread(state, agent, now)),
+        "pending": len(notices.unread(state, agent, now, namespace=namespace)),
         "watermark": state.mail.watermark(agent),
     }
     return responses.document(document, state.seq, now)
 
 
-def count_unread(services: Services, agent: str) -> int:
+def count_unread(services: Services, agent: str, namespace: str | None) -> int:
     """Count the agent's unread messages. This runs for every response, so it returns early for an empty mailbox."""
     now = services.hub.now()
     if not services.hub.state.mail.pending(agent, now):
         return 0
-    return len(notices.unread(services.claims.state(), agent, now))
+    return len(notices.unread(services.claims.state(), agent, now, namespace=namespace))
 
 
 # ---- notes and resources ----

@@ -126,6 +126,12 @@ def asker(request: Request) -> str:
     return str(request.scope.get(ASKER, "")) if given is None else unquote(given, errors="replace")
 
 
+def reader_namespace(request: Request) -> str | None:
+    """Return the project whose broadcasts the client reads, from the header ``Synapse-Reads``. None if absent."""
+    given = header(request, b"synapse-reads")
+    return None if given is None else unquote(given, errors="replace")
+
+
 def call_id(request: Request) -> str | None:
     """Return the id of the tool call in which the client runs, from the header ``Synapse-Call``. None if absent."""
     given = header(request, b"synapse-call")

@@ -312,6 +312,7 @@ class MessageSent(Event, frozen=True, tag="message_sent"):
         about: for a notice from the hub, a key. No notice with the same key is sent to the recipient for a while.
         origin: the hub that relayed the message, if any.
         number: the message's number at ``origin``, which is used to recognise duplicates.
+        namespace: the project in which the message was sent, or '' if it was sent outside a checkout.
     """
 
     sender: str
@@ -323,6 +324,7 @@ class MessageSent(Event, frozen=True, tag="message_sent"):
     about: str = ""
     origin: str = ""
     number: int = 0
+    namespace: str = ""
 
 
 class MessageAcknowledged(Event, frozen=True, tag="message_acknowledged"):

@@ -69,7 +69,7 @@ def decide_acknowledge(state: State, command: Acknowledge, now: float) -> Decide
     before = state.mail.watermark(command.agent)
     upto = min(command.seq, state.seq)
     events = [MessageAcknowledged(at=now, agent=command.agent, seq=upto)] if upto > before else []
-    still_unread = unread(state, command.agent, now, upto)
+    still_unread = unread(state, command.agent, now, upto, command.namespace)
     return Decided(events, {"watermark": max(before, upto), "pending": len(still_unread)})
 
 

@@ -71,14 +71,19 @@ class Mail(msgspec.Struct, frozen=True):
         """Return the unacknowledged messages that were sent to ``agent`` alone."""
         return self.boxes.get(agent, ())
 
-    def waiting(self, agent: str, now: float, after: int = 0) -> list[Message]:
-        """List the unacknowledged messages for ``agent`` whose numbers are above ``after``, in order."""
+    def waiting(self, agent: str, now: float, after: int = 0, namespace: str | None = None) -> list[Message]:
+        """List the unacknowledged messages for ``agent`` whose numbers are above ``after``, in order.
+
+        ``namespace`` is the project in which the agent works, or '' for none. The broadcasts of other projects are left
+        out, unless it is None.
+        """
         after = max(after, self.watermark(agent))
         messages = [message for message in self.box(agent) if message.seq > after]
         for message in reversed(self.chat):
             if message.seq <= after or not near(message.sent.at, now, constants.CHAT_RETENTION_SECONDS):
                 break
-            if message.sent.sender != agent:
+            is_in_reach = namespace is None or message.sent.namespace in ("", namespace)
+            if message.sent.sender != agent and is_in_reach:
                 messages.append(message)
         return sorted(messages, key=lambda message: message.seq)
 

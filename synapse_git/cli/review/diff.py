@@ -20,6 +20,7 @@ from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import apply_viewpoint
+from synapse_git.cli.review.wanted_files import WantedFiles
 
 
 @click.command(cls=work_access.WriterCommand)
@@ -84,21 +85,21 @@ def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: S
     writers = [writer] if writer else []
     command_line = CommandLine(["diff", *writers], paths, context.directory_option)
     work = work_access.where_lines_are(context, work, writers, command_line)
-    pathspecs = work_access.pathspecs(context, work, paths)
+    wanted = WantedFiles(context, work, paths, stat=stat)
+    pathspecs = wanted.pathspecs
     # Count the lines that have passed to another agent, as in a takeover, as that agent's.
     apply_viewpoint(context, work, writers, pathspecs)
     changed = work.files(pathspecs)
     files = _files_of(context, work, changed, writer) if writer else changed
-    unreadable = work_access.unreadable(context, work, files)
-    files = [file for file in files if file.path not in unreadable]
+    files = [file for file in files if wanted(work.tree.root, file.path)]
     names = writers if writer and files else _owners_names(files)
     if context.json:
-        _print_json(context, work, files, names, unreadable, stat=stat)
+        _print_json(context, work, files, names, wanted, stat=stat)
         return
     diff_text = _render_diff(context, work, files, names, stat=stat, headings=not writer)
     pager.show(diff_text, work.tree.root, context.env)
-    work_access.mention_unreadable(unreadable)
-    if not unreadable and not diff_text:
+    wanted.mention_left_out()
+    if not wanted.has_left_out and not diff_text:
         _mention_no_changes(context, writer)
     if writer:
         _mention_left_out(context, work, writer, changed, pathspecs)
@@ -120,12 +121,10 @@ def _owners_names(files: Sequence[FileWork]) -> list[str]:
 
 
 def _print_json(
-    context: Context, work: Work, files: Sequence[FileWork], names: Sequence[str], unreadable: set[str], *, stat: bool
+    context: Context, work: Work, files: Sequence[FileWork], names: Sequence[str], wanted: WantedFiles, *, stat: bool
 ) -> None:
     document: dict[str, Any] = {"writers": [_document(work, files, name, stat=stat) for name in names]}
-    if unreadable:
-        document["unreadable"] = repo_paths.paths_to_wire(sorted(unreadable))
-    output.structure(document | work_access.worktree_document(context, work))
+    output.structure(document | wanted.document() | work_access.worktree_document(context, work))
 
 
 def _mention_no_changes(context: Context, writer: str | None) -> None:

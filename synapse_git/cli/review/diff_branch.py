@@ -12,6 +12,7 @@ from synapse_git.changes.uncommitted import patches
 from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.cli.common import output, pager, work_access
 from synapse_git.cli.common.context import Context
+from synapse_git.cli.review.wanted_files import WantedFiles
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage import turns
 from synapse_git.landing import branch_review
@@ -38,8 +39,7 @@ def show_branch(context: Context, work: Work, name: str | None, paths: Sequence[
 
     # An exclusion such as `:!a.py` is applied to this list of all changed files.
     changed = [file.path for file in stats(lambda _: True)] if paths else []
-    # This filter also rejects the files that this process may not read, and collects them in `unreadable`.
-    wanted = work_access.WantedFiles(context, work, work_access.pathspecs(context, work, paths, among=changed))
+    wanted = WantedFiles(context, work, paths, among=changed, stat=stat, commit=branch.commit)
 
     def is_wanted(path: str) -> bool:
         return wanted(root, path)
@@ -62,12 +62,12 @@ def show_branch(context: Context, work: Work, name: str | None, paths: Sequence[
     subject = branch.shown or work_access.typed_path(root)
     if branch.name == main.name:
         output.message(f"That is {main.shown} itself, so only its uncommitted changes are shown.")
-    elif diff_text or wanted.unreadable:
+    elif diff_text or wanted.has_left_out:
         output.message(f"Changes in {subject} that are not in {main.shown}:")
     else:
         output.message(f"{subject} has no changes{' in those paths' * bool(paths)} that are not in {main.shown}.")
     pager.show(diff_text, work.tree.root, context.env)
-    work_access.mention_unreadable(wanted.unreadable)
+    wanted.mention_left_out()
 
 
 def _comparison(context: Context, work: Work, name: str | None) -> Comparison:

@@ -18,6 +18,7 @@ from synapse_git.changes.uncommitted.checkout_work import Work, is_called
 from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.review import diff_turn
+from synapse_git.cli.review.wanted_files import WantedFiles
 from synapse_git.history.lines.writers import YOU
 from synapse_git.repo import guard_settings
 from synapse_git.views import unseen_turns
@@ -39,8 +40,7 @@ def show_new(context: Context, work: Work, agent: str | None, paths: Sequence[st
     """Print the unseen turns of ``agent``, or of all agents, in any worktree. This does not mark them as seen."""
     unseen = _find_unseen(context, work, agent)
     changed = sorted({path for unseen_turn in unseen for path in unseen_turn.paths})
-    pathspecs = work_access.pathspecs(context, work, paths, among=changed) if changed else []
-    wanted = work_access.WantedFiles(context, work, pathspecs)
+    wanted = WantedFiles(context, work, paths if changed else [], among=changed, stat=stat)
     # `show_task` is the setting that allows showing prompts and answers.
     show_task = guard_settings.read(context.checkout).policy.show_task
     with closing(TurnReview(work.store, work.tree)) as review:
@@ -58,7 +58,7 @@ def show_new(context: Context, work: Work, agent: str | None, paths: Sequence[st
     for turn in turns:
         diff_turn.mention_left_out(context, turn.unseen.turn.agent, turn.summary)
         diff_turn.in_other_repositories(work, turn.writer, turn.unseen.turn.number, stat=stat).mention()
-    work_access.mention_unreadable(wanted.unreadable)
+    wanted.mention_left_out()
     if turns:
         _suggest_seen(context, agent)
     else:
@@ -78,7 +78,7 @@ def _find_unseen(context: Context, work: Work, agent: str | None) -> list[Unseen
 def _with_changes(
     review: TurnReview,
     unseen: Sequence[UnseenTurn],
-    wanted: work_access.WantedFiles,
+    wanted: WantedFiles,
     agent: str | None,
     *,
     counted: bool,

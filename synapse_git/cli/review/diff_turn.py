@@ -20,6 +20,7 @@ from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.turn_names import TurnNames
 from synapse_git.cli.review.other_repositories import OtherRepositories
+from synapse_git.cli.review.wanted_files import WantedFiles
 from synapse_git.history.lines.writers import YOU, explain_doubt
 from synapse_git.repo import guard_settings
 
@@ -55,7 +56,7 @@ def _show_turn(
     turn = turn_review.find(work.store, agent, number)
     entries = turn_review.entries_of(work.store, agent, turn.start, turn.end)
     changed = sorted({stored.path for stored in entries})
-    wanted = work_access.WantedFiles(context, work, work_access.pathspecs(context, work, paths, among=changed))
+    wanted = WantedFiles(context, work, paths, among=changed, stat=stat)
     # Files that are marked assume-unchanged or skip-worktree are hidden, since they may hold a local secret.
     not_hidden = turn_review.not_hidden()
     others = in_other_repositories(work, agent, turn.number, stat=stat)
@@ -72,7 +73,7 @@ def _show_turn(
         options = pager.patch_options(work.tree.root, context.env, stat=stat)
         pager.show(text(work, review, summary, options), work.tree.root, context.env)
     _explain(context, work, agent, summary, in_paths=bool(paths))
-    work_access.mention_unreadable(wanted.unreadable)
+    wanted.mention_left_out()
     others.mention()
 
 

@@ -45,6 +45,7 @@ def fitting(
     room: int,
     is_needless: Callable[[Message], bool],
     *,
+    namespace: str,
     is_own: bool = True,
 ) -> list[str]:
     """Return the messages for ``agent`` that fit into ``room`` tokens, and that it has not been shown yet.
@@ -52,13 +53,14 @@ def fitting(
     Once the hook's answer is delivered, each message that it shows in full counts as read. So does each message for
     which ``is_needless`` is true.
 
+    ``namespace`` is the project in which the agent works, or ''.
     ``is_own`` is false if the hook belongs to another agent, which reads the mail on behalf of its `synapse-git run` or
     of its finished subagent.
     """
     mail = services.hub.state.mail
     # A message to everyone is shown once, to the session itself. It is not repeated for its subagents or for its run.
     if is_own and agent_names.SUBAGENT not in agent:
-        waiting = mail.waiting(agent, services.hub.now())
+        waiting = mail.waiting(agent, services.hub.now(), namespace=namespace)
     else:
         waiting = list(mail.box(agent))
     inbox = "synapse-git inbox" if is_own else f"synapse-git inbox --agent {texts.shell(agent)}"
