@@ -8,7 +8,7 @@ from __future__ import annotations
 import io
 import re
 from bisect import bisect_right
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import accumulate, pairwise
 from typing import NamedTuple
 
@@ -189,6 +189,48 @@ def reindenting_hunks(old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk] 
     reindented, removed = len(pairs) - len(unchanged), len(old) - len(pairs)
     if reindented <= removed:
         return None
+    return _hunks_around(unchanged, old, new)
+
+
+def reformatting_hunks(old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk]:
+    r"""Diff a change of layout. A line is unchanged only if it keeps its place among the reformatted lines.
+
+    >>> reformatting_hunks([b"\n", b"f(a,b)\n"], [b"f(a, b)\n", b"\n"])
+    [Hunk(start=0, end=2, new=[b'f(a, b)\n', b'\n'])]
+    """
+    unchanged = [(at_old, at_new) for at_old, at_new in _layout_pairs(old, new) if old[at_old] == new[at_new]]
+    return _hunks_around(unchanged, old, new)
+
+
+def _layout_pairs(old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[int, int]]:
+    """Pair the lines that are equal apart from layout, in order.
+
+    Significant lines are paired first, so that a blank line cannot keep two of them from being paired.
+    """
+    old_keys, new_keys = [*map(fingerprint, old)], [*map(fingerprint, new)]
+    old_rows, new_rows = ([row for row, line in enumerate(side) if is_significant(line)] for side in (old, new))
+    same = equal_pairs([old_keys[row] for row in old_rows], [new_keys[row] for row in new_rows])
+    significant = [(old_rows[at_old], new_rows[at_new]) for at_old, at_new in same]
+    return _filled(significant, old_keys, new_keys, equal_pairs)
+
+
+def _filled(
+    known: Sequence[tuple[int, int]],
+    old: Sequence[bytes],
+    new: Sequence[bytes],
+    pair: Callable[[Sequence[bytes], Sequence[bytes]], Iterable[tuple[int, int]]],
+) -> list[tuple[int, int]]:
+    """Return the ``known`` pairs of indexes, and those that ``pair`` finds in each gap between them, in order."""
+    pairs = []
+    for (old_above, new_above), (old_end, new_end) in pairwise([(-1, -1), *known, (len(old), len(new))]):
+        between = pair(old[old_above + 1 : old_end], new[new_above + 1 : new_end])
+        pairs += [(old_above + 1 + at_old, new_above + 1 + at_new) for at_old, at_new in between]
+        pairs.append((old_end, new_end))
+    return pairs[:-1]
+
+
+def _hunks_around(unchanged: Sequence[tuple[int, int]], old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk]:
+    """Return the hunks from ``old`` to ``new``, given the old and the new index of each unchanged line, in order."""
     result = []
     for (old_above, new_above), (old_end, new_end) in pairwise([(-1, -1), *unchanged, (len(old), len(new))]):
         if old_above + 1 < old_end or new_above + 1 < new_end:
@@ -282,13 +324,7 @@ def edited_pairs(old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[int, 
     if not old or not new:
         return []
     # First pair the lines that are equal apart from layout. Then align the lines between each two such pairs.
-    same = equal_pairs([*map(fingerprint, old)], [*map(fingerprint, new)])
-    pairs = []
-    for (old_above, new_above), (old_end, new_end) in pairwise([(-1, -1), *same, (len(old), len(new))]):
-        between = _aligned(old[old_above + 1 : old_end], new[new_above + 1 : new_end])
-        pairs += [(old_above + 1 + at_old, new_above + 1 + at_new) for at_old, at_new in between]
-        pairs.append((old_end, new_end))
-    return pairs[:-1]
+    return _filled(_layout_pairs(old, new), old, new, _aligned)
 
 
 def _aligned(old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[int, int]]:

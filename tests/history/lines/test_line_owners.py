@@ -172,3 +172,16 @@ def test_owners_that_do_not_fit_the_text_are_shared_by_all():
     file = File("").write(ANA, "a\n").write(BEN, "a\nb\n")
     owned = Ownership.of(file_owners.Owned(file.lines)).with_text(content_of(b"a\n", 0o100644).texts)
     assert (owned.lines, owned.whole) == (None, {ANA, BEN})
+
+
+def test_a_formatter_that_adds_blank_lines_keeps_a_replaced_line_in_place():
+    """A plain diff matches HEAD's blank line with the last new one, so that the lines below it seem to move up."""
+    file = File("a = f(1,2)\n\nold = 1\nb = g(3,4)\nend\n").write(ANA, "a = f(1,2)\n\nnew(5,6)\nb = g(3,4)\nend\n")
+    file.write(BEN, "a = f(1, 2)\n\n\nnew(5, 6)\n\nb = g(3, 4)\n\nend\n")
+    assert [*filter(None, file.of(BEN).splitlines())] == ["a = f(1, 2)", "old = 1", "b = g(3, 4)", "end"]
+    assert [*filter(None, file.of(ANA).splitlines())] == ["a = f(1,2)", "new(5, 6)", "b = g(3,4)", "end"]
+
+
+def test_a_line_added_above_a_reformatted_line_stays_above_the_original():
+    file = File("top\nf(1,2)\n\nend\n").write(BEN, "top\n\nf(1, 2)\nend\n").write(ANA, "top\n\nnew\nf(1, 2)\nend\n")
+    assert file.of(ANA).split() == ["top", "new", "f(1,2)", "end"]
