@@ -35,7 +35,7 @@ def predict(ctx: CheckContext, here: Checkout, merge: Merges) -> tuple[str, ...]
     try:
         return merge_conflicts.predict(here.root, merge.verb, sources, merge.mainline, onto=onto, work=work)
     except CheckoutError:
-        if merge.verb == "merge" and partial_clones.is_partial(here.common_dir):
+        if partial_clones.is_partial(here.common_dir):
             return ()
         raise
 

@@ -128,6 +128,37 @@ def test_a_partial_clone_that_lacks_the_new_versions_is_still_checked(box, agent
         assert "text are in its way" in puller.dry_run(command).refusal
 
 
+def fetch_without_trees(box):
+    box.done("git", "-C", "../origin.git", "config", "uploadpack.allowFilter", "true")
+    box.done("git", "remote", "set-url", "origin", f"file://{box.cwd.parent}/origin.git")
+    box.done("git", "fetch", "-q", "--filter=tree:0", "origin")
+
+
+def test_a_line_is_still_checked_if_the_fetched_trees_are_missing(box, agents):
+    puller, _ = agents
+    colleague_changes(box, "src/b.py", fetched=False)
+    fetch_without_trees(box)
+    land = "git fetch -q && synapse-git land origin/main"
+    for command in (land, "synapse-git land --rebase origin/main", "git cherry-pick origin/main"):
+        assert puller.dry_run(command).decision == "allow"
+        assert "text" in puller.dry_run(f"{command}; echo >text").refusal
+    assert puller.run(land).was_checked
+    assert "more" in (box.cwd / "src/b.py").read_text()
+
+
+def test_landing_beneath_the_users_edit_needs_approval_in_a_treeless_clone(box, agents):
+    puller, _ = agents
+    puller.event("Stop")
+    box.done("sed", "-i.bak", "s/^line 20$/mine/", "text")
+    puller.event("UserPromptSubmit", prompt="update the branch")
+    colleague_changes(box, "text", fetched=False)
+    fetch_without_trees(box)
+    assert not puller.run("synapse-git land origin/main", check=False).ok
+    assert "more" not in (box.cwd / "text").read_text()
+    assert "the user's uncommitted edits" in puller.run("synapse-git land origin/main", yes=True).question
+    assert {"mine", "more"} <= set((box.cwd / "text").read_text().splitlines())
+
+
 def test_land_is_not_advised_if_it_conflicts_with_the_uncommitted_lines(box, agents):
     puller, writer = agents
     writer.edit("text", "line 40\n", "forty\n")
