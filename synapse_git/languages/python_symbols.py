@@ -126,7 +126,7 @@ def _definitions(scope: ast.Module | ast.ClassDef, owner: str, lines: Sequence[b
             # an exact copy of the statement is harmless.
             yield definition._replace(identity=node.id if must_be_unique else "", may_be_copied=True)
         elif isinstance(node, _Function | ast.ClassDef):
-            may_repeat = any(_REPEATING_DECORATORS.search(ast.unparse(decorator)) for decorator in node.decorator_list)
+            may_repeat = any(_REPEATING_DECORATORS.search(_text(decorator)) for decorator in node.decorator_list)
             must_be_unique = not owner and node is statement and not may_repeat
             definition = _definition(node.name, node, node, owner, lines)._replace(bases=_bases(node))
             yield definition._replace(identity=node.name if must_be_unique else "", signature=_signature(node, owner))
@@ -139,7 +139,7 @@ def _definitions(scope: ast.Module | ast.ClassDef, owner: str, lines: Sequence[b
 def _bases(node: _Function | ast.ClassDef) -> tuple[str, ...]:
     if not isinstance(node, ast.ClassDef):
         return ()
-    names = (ast.unparse(base).partition("[")[0] for base in node.bases)
+    names = (_text(base).partition("[")[0] for base in node.bases)
     return tuple(name for name in names if name.rpartition(".")[2] not in _EMPTY_BASES)
 
 
@@ -167,7 +167,7 @@ def _definition(
 
 def _signature(node: _Function | ast.ClassDef, owner: str) -> Signature | None:
     """Return the signature of a function, or of a class's constructor. Return None if we cannot be sure of it."""
-    decorators = [ast.unparse(decorator) for decorator in node.decorator_list]
+    decorators = [_text(decorator) for decorator in node.decorator_list]
     if not all(map(_PLAIN_DECORATORS.fullmatch, decorators)):
         return None
     if isinstance(node, ast.ClassDef):
@@ -186,7 +186,7 @@ def _signature(node: _Function | ast.ClassDef, owner: str) -> Signature | None:
         required.discard(instance)
         named.discard(instance)
     has_stars = parameters.vararg is not None, parameters.kwarg is not None
-    return Signature(tuple(positional), frozenset(named), frozenset(required), *has_stars, ast.unparse(parameters))
+    return Signature(tuple(positional), frozenset(named), frozenset(required), *has_stars, _text(parameters))
 
 
 def _imported(statement: _Imports, alias: ast.alias) -> Import:
@@ -206,6 +206,14 @@ def origin(statement: ast.ImportFrom) -> str:
 
 def _joined(module: str, name: str) -> str:
     return f"{module}.{name}" if name and not module.endswith(".") else module + name
+
+
+def _text(node: ast.AST) -> str:
+    """Return the code of ``node``, or '' if it is nested too deeply or has a literal that `ast` cannot write."""
+    try:
+        return ast.unparse(node)
+    except (RecursionError, ValueError):
+        return ""
 
 
 def _is_self(node: ast.AST) -> bool:
@@ -258,9 +266,7 @@ def uses(tree: ast.Module, names: Collection[str]) -> list[Use]:
 
 
 def _expects_missing_name(statement: ast.Try) -> bool:
-    return any(
-        handler.type and _CATCHES_MISSING_NAME.search(ast.unparse(handler.type)) for handler in statement.handlers
-    )
+    return any(handler.type and _CATCHES_MISSING_NAME.search(_text(handler.type)) for handler in statement.handlers)
 
 
 def _local_bindings(function: ast.AST) -> _Bindings:

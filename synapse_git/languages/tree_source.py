@@ -30,6 +30,10 @@ _GRAMMARS = {
     "Python": ("tree_sitter_python", "language"),
 }
 _WORD = re.compile(rb"[\w$\x80-\xff]+")
+_COMMENT_MARKERS = {"Java": b"//", "Python": b"#"}
+# A comment that has more text after its carriage return. With a quote or `*/` after it, the marker may be inside a
+# string or a block comment. The length is limited, so that a long line of markers does not take quadratic time.
+_BEFORE_LONE_CR = rb"""%b[^\r\n"'*]{0,500}+(?=\r++[^\n])"""
 # A node is a "list" if its children are separate items, such as statements or arguments. That is so if it has one of
 # these tokens, or if its type is in `_OTHER_LISTS`.
 _LIST_TOKENS = frozenset("([{,:")
@@ -52,6 +56,9 @@ def parse(language: str, content: bytes) -> Node:
     # The grammar does not know `export type *`. Pad with spaces, so that the byte offsets stay the same.
     if language in ("TypeScript", "TSX"):
         content = content.replace(b"export type *", b"export      *")
+    # A lone carriage return ends a comment, but these grammars read on to the line feed. So blank that comment out.
+    if marker := _COMMENT_MARKERS.get(language):
+        content = re.sub(_BEFORE_LONE_CR % marker, lambda comment: b" " * len(comment[0]), content)
     # Go's grammar wants a line end after the last declaration.
     return Node(Parser(_language(language)).parse(content + b"\n").root_node)
 
