@@ -10,6 +10,7 @@ from synapse_git.history.lines.writers import PERSON, YOU, Cause, Writer
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage import moved_repository, turns
+from synapse_git.repo import trusted_repositories
 from synapse_git.repo.git_objects import GitObjects
 from tests.support.box import called
 
@@ -27,6 +28,7 @@ class Recorded:
         self.root = box.cwd = box.cwd / "repo"
         self.root.mkdir()
         self.git("init", "-q", *init_options)
+        trusted_repositories.add(box.env, f"{self.root}/.git")  # as `install` does
         for path, text in files.items():
             box.write(path, text)
         if files:

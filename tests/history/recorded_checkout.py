@@ -2,6 +2,7 @@
 
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.writers import Cause, Writer, names
+from synapse_git.repo import trusted_repositories
 from tests.history.drivers import InProcess
 
 
@@ -11,6 +12,7 @@ class RecordedCheckout:
         self._box = box
         self.root = box.cwd / "repo"
         box.done("git", "init", "-q", self.root)
+        trusted_repositories.add(box.env, f"{self.root}/.git")  # as `install` does
         self.sh("printf 'first\\nsecond\\nthird\\n' >a; echo other >b; git add .; git commit -qm base")
         self.driver = InProcess(box, self.root)
 

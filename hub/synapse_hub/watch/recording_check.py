@@ -32,8 +32,7 @@ def run(histories: Histories, root: str) -> RecordingCheck:
     failure = watched.failure if watched else histories.failures.get(root, "")
     try:
         git.output(root, "status", "--porcelain", "--untracked-files=no")
-        # The hub runs a checkout's filters only if it trusts the checkout's Git configuration.
-        filters = clean_filters.failing(root, os.environ) if git_confinement.runs_filters(root) else {}
+        filters = clean_filters.failing(root, os.environ) if git_confinement.may_run_filters(root) else {}
     except git.GitTimeout:  # a large checkout is slow, not broken
         return RecordingCheck(failure, {})
     except (CheckoutError, OSError) as error:

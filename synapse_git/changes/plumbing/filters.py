@@ -6,7 +6,7 @@ import os
 from collections.abc import Collection
 
 from synapse_git.changes.plumbing import index
-from synapse_git.repo import clean_filters, git_confinement
+from synapse_git.repo import clean_filters, git_confinement, withheld_drivers
 
 
 def with_clean_filter(root: str, paths: Collection[str]) -> set[str]:
@@ -19,10 +19,11 @@ def unconverted(root: str, paths: Collection[str]) -> set[str]:
 
     The edit history has these files unfiltered, so their lines cannot be compared with HEAD's. Raises: CheckoutError.
     """
-    runs_filters = git_confinement.runs_filters(root)
+    may_run = git_confinement.may_run_filters(root)
     unconverted_paths: set[str] = set()
     for driver, filtered in _by_configured_filter(root, paths).items():
-        if not runs_filters or clean_filters.error_of(root, driver, [*map(index.argument, filtered)], os.environ):
+        is_off = not may_run or f"filter.{driver}" in withheld_drivers.find(root, os.environ)
+        if is_off or clean_filters.error_of(root, driver, [*map(index.argument, filtered)], os.environ):
             unconverted_paths.update(filtered)
     return unconverted_paths
 

@@ -17,7 +17,7 @@ from synapse_git.changes.uncommitted.checkout_work import EXECUTABLE, Blob
 from synapse_git.history.recording.checkout.working_tree import WorkingTree, git_mode
 from synapse_git.history.storage.records import Copy
 from synapse_git.history.storage.replacing import NewFile, PathSnapshot, Replacer
-from synapse_git.repo import git
+from synapse_git.repo import git, withheld_drivers
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 __all__ = ["checked_out", "delete", "file_at", "write"]
@@ -49,9 +49,12 @@ def checked_out(
         private.put_contents(contents)
         stored = private.entries(paths)
         listed = b"".join(repo_paths.to_bytes(path) + b"\0" for path in paths)
-        private.git("checkout-index", f"--prefix={folder}/", "-z", "--stdin", stdin=listed)
         try:
+            private.git("checkout-index", f"--prefix={folder}/", "-z", "--stdin", stdin=listed)
             blobs = {path: _read(f"{folder}/{index.argument(path)}") for path in paths}
+        except git.GitFailed as error:
+            # Git's own message would not say that we have turned the filter off.
+            raise git.GitFailed(f"{error}\n{withheld_drivers.warning(tree.root, os.environ)}".rstrip()) from error
         except OSError as error:
             raise CheckoutError(f"Git's version of a file cannot be read: {error}") from error
     for path, blob in blobs.items():

@@ -17,15 +17,16 @@ from typing import Any
 
 import click
 
-from synapse_git.agents import agent_names
+from synapse_git.agents import agent_names, running_calls
 from synapse_git.base import files, hub_process, repo_paths, texts
+from synapse_git.base.constants import AUTOMATIC_INSTALL
 from synapse_git.base.errors import AnotherHub, CheckoutError, SynapseError, UsageError
-from synapse_git.cli.common import agent_setup, output, worktree_setup
+from synapse_git.cli.common import agent_setup, output, work_access, worktree_setup
 from synapse_git.cli.common.command import command
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.history.storage.own_directories import JJ
-from synapse_git.repo import checkout, checkout_ids, setup_scope
+from synapse_git.repo import checkout, checkout_ids, setup_scope, trusted_repositories, withheld_drivers
 from synapse_git.repo.checkout import Checkout
 from synapse_hooks.git import install as git_hooks
 
@@ -60,6 +61,8 @@ def install(context: Context, strict: bool) -> None:
     if chained := report.get("chained"):
         lines.append(f"hooks that were here keep running: {', '.join(map(os.path.basename, chained))}")
     lines += stranded_hooks(report)
+    if withheld := withheld_drivers.warning(here.outer.root, context.hub):
+        lines.append(f"note: {withheld}")
     if name:
         lines.append(f"the default agent name in this worktree is {name}")
     lines.append(agent_setup.next_step(here.root, context.env))
@@ -73,6 +76,7 @@ def guard_repository(context: Context, here: Checkout, *, strict: bool = False, 
     # Delete any stored reason for `setup` to leave this repository alone, such as an earlier `uninstall`.
     setup_scope.mark(context.env, here.outer.common_dir, None)
     _choose_hub(context, here)
+    _trust(context, here)
     worktree_setup.remember_git_config(context, here)
     worktree_setup.ensure_listed(context, here)
     if agent:
@@ -185,6 +189,24 @@ def _choose_hub(context: Context, here: Checkout) -> None:
             checkout_ids.drop(common_dir, checkout_ids.HUB)
         checkout_ids.bind(hub, common_dir, hub_id)
     checkout_ids.confirm(hub, common_dir, hub_id)
+
+
+def _trust(context: Context, here: Checkout) -> None:
+    """Let the hub run the repository's filters, if the user runs this command or has approved the agent's call.
+
+    Raises: SynapseError.
+    """
+    common_dir = here.outer.common_dir
+    if AUTOMATIC_INSTALL.keys() <= context.env.keys():
+        return
+    if agent := work_access.acting_agent(context):
+        call = running_calls.latest(context.hub, agent)
+        if not call or not any(trusted_repositories.approval_id(common_dir) in item.ids for item in call.stakes):
+            return
+    try:
+        trusted_repositories.add(context.hub, common_dir)
+    except OSError as error:
+        output.message(f"note: the hub was not told to run Git's filters here: {error}. Is this a sandbox?")
 
 
 def _record_overrides(context: Context, here: Checkout) -> None:

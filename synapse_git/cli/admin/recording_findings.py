@@ -20,7 +20,7 @@ from synapse_git.cli.common.context import Context
 from synapse_git.history.storage import location
 from synapse_git.history.storage.database import HistoryError
 from synapse_git.history.storage.store import Store
-from synapse_git.repo import checkout, clean_filters, git
+from synapse_git.repo import checkout, clean_filters, git, withheld_drivers
 
 _RESTART = "synapse-git doctor --fix"
 
@@ -69,6 +69,9 @@ def _faults(context: Context, worktree: str, root: str) -> Iterator[Diagnosis]:
         return
     if checked["failure"]:
         yield _not_recorded(context, root, checked["failure"])
+    elif withheld := withheld_drivers.warning(root, context.hub):
+        yield Diagnosis(None, withheld, gap="a filter is off")
+        return
     for driver, complaint in checked["filters"].items():
         yield _failing_filter(context, root, driver, complaint)
 

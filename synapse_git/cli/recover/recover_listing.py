@@ -122,7 +122,7 @@ def list_lost(context: Context) -> None:
         ]
         recorded, uncopied = _coverage(opened)
     gaps = periods.gaps(recorded, ongoing=opened.recording)
-    caveats = _caveats(recorded, gaps, uncopied)
+    caveats = [*_caveats(recorded, gaps, uncopied), *hidden_note(opened.root, uncopied)]
     lines: list[str] = []
     for section in sections:
         if section.documents:
@@ -156,6 +156,12 @@ def _caveats(recorded: Sequence[periods.Period], gaps: Sequence[periods.Period],
     if uncopied:
         lines.append(f"No copy is kept of {texts.few([*map(repo_paths.show, uncopied)])}: over a limit, or excluded.")
     return lines
+
+
+def hidden_note(root: str, paths: Sequence[str]) -> list[str]:
+    """Return a line that names those of ``paths`` which are not copied because of the sandbox, if there are any."""
+    hidden = [*map(repo_paths.show, filter(selection.Exclusions.of(root, ()).is_hidden, paths))]
+    return [f"The history skips what Claude Code's sandbox denies: {texts.few(hidden)}."] if hidden else []
 
 
 def _coverage(opened: Opened) -> tuple[list[periods.Period], list[str]]:

@@ -14,7 +14,7 @@ from synapse_git.base.errors import EXIT_CHECKOUT, CheckoutError
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.history_access import Opened
-from synapse_git.cli.recover.recover_listing import document_of, fate_and_place
+from synapse_git.cli.recover.recover_listing import document_of, fate_and_place, hidden_note
 from synapse_git.history.recovery.moments import moment
 from synapse_git.history.recovery.recover import Failure, Recovered
 from synapse_git.history.storage.versions import Version
@@ -52,6 +52,8 @@ def show(context: Context, result: Restoration, choice: Sequence[str]) -> None:
     """
     hints = [_restore_hint(place, files) for place, files in result.deleted if files]
     hints += _left_hint(result.left)
+    for place, _ in result.deleted:
+        hints += hidden_note(place.root, [place.path])
     problems = _problem_lines(context, result, choice)
     if not result.recovered:
         raise CheckoutError("\n".join([*problems, *hints]))

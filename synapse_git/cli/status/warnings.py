@@ -16,7 +16,7 @@ from synapse_git.cli.common import other_hosts
 from synapse_git.cli.common.context import Context
 from synapse_git.history.storage import location
 from synapse_git.landing.model import results as landing_results
-from synapse_git.repo import checkout, guard_settings, orphaned_worktrees
+from synapse_git.repo import checkout, guard_settings, orphaned_worktrees, withheld_drivers
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views import backlog, marks
 from synapse_git.views.reader import Reader
@@ -51,6 +51,8 @@ def find(context: Context, here: Checkout | None) -> Warnings:
         warnings.other.extend(settings.problems)
         if unjoined := guard_settings.unjoined_team(here, settings.policy):
             warnings.other.append(unjoined)
+        if withheld := withheld_drivers.warning(here.outer.root, env):
+            warnings.other.append(withheld)
         _add_untrusted_hooks(warnings, here, context.env)
         _add_history(warnings, here, env, Reader.of(context))
         _add_landings(warnings, here, seen)

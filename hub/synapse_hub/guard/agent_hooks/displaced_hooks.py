@@ -16,6 +16,7 @@ import time
 from collections.abc import Mapping
 
 from synapse_git.base import texts
+from synapse_git.base.constants import AUTOMATIC_INSTALL
 from synapse_git.repo import config_places, git_config, project_hooks
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
@@ -94,6 +95,6 @@ class DisplacedHooks:
         return result.stdout or result.stderr
 
     def _run_module(self, here: Checkout, *words: str) -> subprocess.CompletedProcess[str]:
-        env = config_places.users_env({**os.environ, **self._env}, here.root)
+        env = config_places.users_env({**os.environ, **self._env}, here.root) | AUTOMATIC_INSTALL
         command = [sys.executable, "-I", "-m", *words]
         return subprocess.run(command, env=env, capture_output=True, text=True, errors="replace", check=False)

@@ -6,7 +6,6 @@ This happens only if the user has run `synapse-git setup`. Start at `FirstVisits
 from __future__ import annotations
 
 import logging
-import math
 import os
 import re
 import subprocess
@@ -17,8 +16,9 @@ from contextlib import suppress
 
 from synapse_git.base import layout, repo_paths, texts
 from synapse_git.base.bounded import trim
+from synapse_git.base.constants import AUTOMATIC_INSTALL
 from synapse_git.base.errors import SynapseError
-from synapse_git.repo import config_places, git, setup_scope
+from synapse_git.repo import config_places, git, setup_scope, trusted_repositories
 from synapse_git.repo.setup_scope import LeftAlone
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 from synapse_hub.guard.line_authors import git_settings
@@ -90,22 +90,21 @@ class FirstVisits:
         """Install the guard at ``root`` unless there is a reason not to. Return a message for the user, or ''."""
         session = self._sessions.with_id(event.harness, event.session)
         starts_here = is_home and (session is None or event.source in ("startup", "resume"))
-        # The agent may itself have written the settings of a repository that was configured while it was running.
-        # `why_left_alone` needs the session's start time to detect that.
-        session_began = session.began if session else time.time()
-        began = math.inf if starts_here else session_began
         install_hint = f"To install it: synapse-git -C {texts.shell(root)} install"
         try:
             common_dir = layout.common_dir(layout.git_dir_of(root))
-            why = setup_scope.why_left_alone(root, self._env, began)
-            if why is LeftAlone.CHANGED:
-                setup_scope.mark(self._env, common_dir, why)
+            if not starts_here:
+                setup_scope.mark_if_changed(self._env, common_dir, session.began if session else time.time())
+            why = setup_scope.why_left_alone(root, self._env)
             # If only an earlier attempt has failed, try again.
             if why and why is not LeftAlone.FAILED:
                 should_report = why not in _UNREPORTED_REASONS and (starts_here or why is not LeftAlone.MADE_BY_AGENT)
                 return (
                     f"{repo_paths.show(root)} is not protected, because {why}. {install_hint}" if should_report else ""
                 )
+            # The user has chosen the repository in which a session starts. Any other may have come from a script.
+            if starts_here and setup_scope.is_configured_by_user(root, self._env):
+                trusted_repositories.add(self._env, common_dir)
             if problem := self._install(root):
                 setup_scope.mark(self._env, common_dir, LeftAlone.FAILED)
         except (SynapseError, OSError) as error:
@@ -122,7 +121,7 @@ class FirstVisits:
         """
         command = [sys.executable, "-I", "-m", "synapse_git", "-C", root, "install"]
         quiet = subprocess.DEVNULL
-        env = config_places.users_env(self._env, root)
+        env = config_places.users_env(self._env, root) | AUTOMATIC_INSTALL
         process = subprocess.Popen(command, env=env, cwd="/", stdin=quiet, stdout=quiet, stderr=subprocess.PIPE)
         try:
             _, error = process.communicate(timeout=git.time_left() * 0.75)

@@ -402,6 +402,11 @@ class Administers:
 
 
 @dataclass(frozen=True)
+class Installs:
+    """``synapse-git install`` runs. With the user's approval, it lets the hub run the repository's Git filters."""
+
+
+@dataclass(frozen=True)
 class Lands:
     """``synapse-git land`` runs. All fields but ``names`` come from its options.
 
@@ -569,7 +574,7 @@ Unsettled: TypeAlias = (
 )
 """The effects that depend on the repository's state. `rules.commands.resolve` replaces them with other effects."""
 Effect: TypeAlias = (
-    InCheckout | Unsettled | Writes | Removes | Commits | Requires | Signals | Administers | Lands | Unknown
+    InCheckout | Unsettled | Writes | Removes | Commits | Requires | Signals | Administers | Installs | Lands | Unknown
 )
 
 

@@ -35,7 +35,7 @@ _HIDES = "it has content that its clean filter keeps out of Git. To discard that
 def unconverted(work: Work, draft: Draft) -> Iterator[KeptChange]:
     """Report the files that have a Git filter which the hub does not run, or cannot run."""
     for path in filters.unconverted(work.tree.root, draft.steps):
-        detail = _FAILING_FILTER if git_confinement.runs_filters(work.tree.root) else _UNCONVERTED
+        detail = _FAILING_FILTER if git_confinement.may_run_filters(work.tree.root) else _UNCONVERTED
         yield KeptChange(path, "filtered", detail=detail)
 
 

@@ -109,8 +109,9 @@ def test_a_check_runs_no_program_from_a_repository_or_command(box, tmp_path):
     assert {"lib-filter.x=y.clean", "top-core.fsmonitor"} <= {*os.listdir(markers)}
 
 
-def test_git_filters_run_only_in_guarded_checkouts_and_their_worktrees(box):
+def test_git_filters_run_only_in_guarded_checkouts_and_their_worktrees(box, monkeypatch):
     """Elsewhere, a command that needs a filter fails, instead of skipping the filter silently."""
+    monkeypatch.setenv("XDG_STATE_HOME", box.env["XDG_STATE_HOME"])
     root = box.cwd = box.init("filtered")
     box.done("synapse-git", "install")
     configure = "git config filter.up.smudge 'tr a-z A-Z'; echo '* filter=up' >.git/info/attributes"

@@ -6,7 +6,17 @@ from typing import NamedTuple
 
 from synapse_hub.shell.git.git_words import invocation
 from synapse_hub.shell.model.command import ShellCommand, Word, joined
-from synapse_hub.shell.model.effects import OWN_COMMIT, Administers, Lands, Prepares, Rewinds, Step, Tidies, Unknown
+from synapse_hub.shell.model.effects import (
+    OWN_COMMIT,
+    Administers,
+    Installs,
+    Lands,
+    Prepares,
+    Rewinds,
+    Step,
+    Tidies,
+    Unknown,
+)
 from synapse_hub.shell.model.options import Arguments, arguments
 
 ADOPT = "synapse-git adopt"
@@ -57,6 +67,8 @@ def own_step(words: list[Word], directory: str) -> Step:
             return Step(ADOPT, directory, (Unknown(),))
         case ["allow" | "comment" | "seen" as verb, *_]:
             return Step(f"synapse-git {verb}", directory, (Administers(verb, tuple(words)),))
+        case ["install"]:
+            return Step("synapse-git install", directory, (Unknown(), Installs()))
         case ["uninstall", *_] | ["agents", "uninstall", *_]:
             return Step("synapse-git uninstall", directory, (Administers("uninstall"),))
         case _:

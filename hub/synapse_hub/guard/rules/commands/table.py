@@ -33,6 +33,7 @@ from synapse_hub.shell.model.effects import (
     IfConfigured,
     IfPath,
     IfTurnedOff,
+    Installs,
     Keeps,
     Lands,
     Merges,
@@ -114,7 +115,7 @@ def _endangered(effect: Effect, directory: str) -> list[str]:
             return []
         case Pushes() | PrunesWorktrees() | IfConfigured() | RunsAlias():
             return []
-        case Signals() | Administers() | Lands() | Tidies() | Prepares():
+        case Signals() | Administers() | Installs() | Lands() | Tidies() | Prepares():
             return []
         case _:
             assert_never(effect)

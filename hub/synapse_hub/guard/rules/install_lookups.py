@@ -1,0 +1,28 @@
+"""Ask the user before an agent's ``synapse-git install`` lets the hub run a repository's Git filters."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+
+from synapse_git.agents.consent import ApprovalItem
+from synapse_git.base import layout, repo_paths, texts
+from synapse_git.repo import trusted_repositories, withheld_drivers
+from synapse_hub.guard.rules.model.facts import Question
+
+
+def turned_on(directory: str) -> Iterator[Question]:
+    """Yield a question if the repository has a driver that is off. Raises: CheckoutError.
+
+    Without a question there is no approval, so `install` then leaves the repository untrusted.
+    """
+    root = layout.root_around(os.path.realpath(directory)) if directory else ""
+    withheld = withheld_drivers.find(root, os.environ) if root else {}
+    if withheld:
+        commands = ", ".join(texts.safe(f"{section} ({command})", most=None) for section, command in withheld.items())
+        question = (
+            f"synapse-git install would let the hub run the Git filters and merge drivers of {repo_paths.show(root)}, "
+            f"outside any sandbox: {commands}."
+        )
+        approval = trusted_repositories.approval_id(layout.common_dir(layout.git_dir_of(root)))
+        yield Question(ApprovalItem(question, root=root, ids=(approval,)))
