@@ -18,7 +18,7 @@ from synapse_git.landing.model.steps import Steps
 from synapse_git.landing.stages import (
     approval,
     checks,
-    combine,
+    ignored_files,
     people,
     pull_plan,
     pull_report,
@@ -58,7 +58,7 @@ def rebase(invocation: LandContext, pull: Pull, steps: Steps, outcome: LandResul
             return False
         pull_report.describe(invocation, pull, plan, outcome, is_in_place=True)
         if plan:
-            combine.protect_ignored(here, local, plan.fetched)
+            ignored_files.protect(here, local, plan.fetched, plan.cut)
             if question:
                 approval.require_for_pull(invocation, question.reason, question.ids)
             _start_rebase(invocation, pull, plan, steps, outcome)

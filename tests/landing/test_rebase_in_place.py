@@ -56,14 +56,29 @@ def test_a_rebase_waits_only_for_a_landing_of_the_same_branch(project, cart, lan
     assert project.at("cart^") == project.at("origin/main")
 
 
-def test_a_refusing_hook_changes_nothing(project, cart):
+def test_a_hook_that_refuses_the_rebase_changes_nothing(project, cart):
     commit(project, cart, "echo mine >mine")
     upstream(project, "echo theirs >theirs")
-    hook(project, "prepare-commit-msg", "echo not today; exit 1")
+    hook(project, "pre-rebase", "echo not today; exit 1")
     before = project.status(cart)
     outcome = rebase(project, cart)
     assert (outcome["reason"], project.status(cart)) == ("git", before)
-    assert "not today" in outcome["output"]
+    assert "not today" in outcome["output"] and outcome["fix"].startswith("Nothing has changed")
+
+
+def test_a_hook_that_refuses_a_commit_pauses_the_rebase(project, cart):
+    commit(project, cart, "echo mine >mine")
+    commit(project, cart, "echo more >>mine", "more")
+    upstream(project, "echo theirs >theirs")
+    hook(project, "prepare-commit-msg", "[ -e ../mended ] && exit; echo not today; exit 1")
+    outcome = rebase(project, cart)
+    assert "not today" in outcome["output"] and "Nothing has changed" not in outcome["fix"]
+    project.sh(f"touch ../mended; {printed(outcome['fix'], 'synapse-git land')}", cart)
+    assert project.sh("git log --format=%s origin/main..cart; cat mine", cart).split() == [
+        "more",
+        *["mine"] * 2,
+        "more",
+    ]
 
 
 def test_a_file_that_is_saved_during_a_failing_rebase_is_not_reset(project, cart):
@@ -161,6 +176,15 @@ def test_a_resolved_commit_keeps_a_subject_that_looks_like_a_comment(project, ca
     upstream(project, change(10, "theirs"))
     project.sh(f"! {REBASE}; echo both >n; git add n; {REBASE}", cart)
     assert project.sh("git log -1 --format=%B", cart) == "#12 Add a cart\n\nBecause"
+
+
+@pytest.mark.parametrize("message", ["Add a cart", "#12 Add a cart\n\n; because"])
+@pytest.mark.parametrize("setting", ["commit.cleanup whitespace", "commit.cleanup scissors", "core.commentChar ';'"])
+def test_a_resolved_commit_keeps_its_message_whatever_the_cleanup(project, cart, setting, message):
+    project.sh(f"{change(10, 'mine')}; git commit -qa -m '{message}'; git config {setting}", cart)
+    upstream(project, change(10, "theirs"))
+    project.sh(f"! {REBASE}; echo both >n; git add n; {REBASE}", cart)
+    assert project.sh("git log -1 --format=%B", cart) == message
 
 
 @pytest.mark.parametrize("resolution", ['git rm -q "a b*"', 'rm "a b*"', "true"])
