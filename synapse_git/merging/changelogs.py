@@ -6,6 +6,7 @@ stays under the headings where its author put it. Start at `with_both_entries`. 
 
 from __future__ import annotations
 
+import math
 from codecs import BOM_UTF8
 from collections import Counter
 from collections.abc import Sequence
@@ -91,6 +92,7 @@ def _only_add_entries(base: LogSection, ours: LogSection, theirs: LogSection) ->
     if not all(_both_add_siblings(*clash) for clash in hunks.clashing(*_differences(base, ours, theirs)[1:])):
         return False
     siblings = {**ours.children, **theirs.children}
+    release_level = min((child.level for child in siblings.values() if child.is_release), default=math.inf)
     for key, child in siblings.items():
         old, our, their = (parent.children.get(key, LogSection()) for parent in (base, ours, theirs))
         # A section that a version lacks is an empty `LogSection` here, so it has no `heading`.
@@ -103,7 +105,7 @@ def _only_add_entries(base: LogSection, ours: LogSection, theirs: LogSection) ->
             return False
         if not our.heading or not their.heading:
             # Only one side has this heading. A title such as "Next" has no version, but beside "1.0" it is a release.
-            is_beside_release = any(other.is_release and other.level <= child.level for other in siblings.values())
+            is_beside_release = release_level <= child.level
             if is_beside_release or not child.is_category:
                 return False
         if not _only_add_entries(old, our, their):
@@ -164,14 +166,17 @@ def _merge_order(base: LogSection, ours: LogSection, theirs: LogSection) -> list
     kept = base.children.keys() & ours.children.keys() & theirs.children.keys()
     if [key for key in ours.children if key in kept] != [key for key in theirs.children if key in kept]:
         raise _Conflict
-    order = [*ours.children]
-    insert_at = len(order)
-    for key in reversed(theirs.children):
+    inserted_before: dict[tuple[bytes, int], list[tuple[bytes, int]]] = {}
+    only_theirs: list[tuple[bytes, int]] = []
+    for key in theirs.children:
         if key in ours.children:
-            insert_at = order.index(key)
+            inserted_before[key], only_theirs = only_theirs, []
         else:
-            order.insert(insert_at, key)
-    return order
+            only_theirs.append(key)
+    order = []
+    for key in ours.children:
+        order += [*inserted_before.get(key, ()), key]
+    return order + only_theirs
 
 
 def _merge_entries(base: LogSection, ours: LogSection, theirs: LogSection) -> list[bytes]:

@@ -5,8 +5,8 @@ This module does no I/O.
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
-from itertools import product
 from typing import NamedTuple
 
 from synapse_git.base.libgit2 import pygit2
@@ -50,5 +50,11 @@ def clashes(base: bytes, ours: bytes, theirs: bytes) -> list[tuple[Hunk, Hunk]]:
 
 
 def clashing(ours: Sequence[Hunk], theirs: Sequence[Hunk]) -> list[tuple[Hunk, Hunk]]:
-    """Return the conflicting pairs, like `clashes`, for hunks that are already computed."""
-    return [(our, their) for our, their in product(ours, theirs) if our.clashes_with(their)]
+    """Return the conflicting pairs, like `clashes`, for hunks that `between` has already computed."""
+    return [(our, their) for our in ours for their in touching(our, theirs) if our.clashes_with(their)]
+
+
+def touching(hunk: Hunk, others: Sequence[Hunk]) -> Sequence[Hunk]:
+    """Select the ``others`` that overlap ``hunk`` or are adjacent to it. They must be in the order of `between`."""
+    start = bisect_left(others, hunk.first, key=lambda other: other.after)
+    return others[start : bisect_right(others, hunk.after, key=lambda other: other.first)]

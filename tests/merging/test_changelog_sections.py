@@ -1,6 +1,7 @@
 """Changelog entries merge within one release, section by section, however the file is written."""
 
 import random
+import time
 from collections import Counter
 
 import pytest
@@ -168,6 +169,45 @@ def test_sections_with_the_same_title_stay_under_their_own_parents():
 )
 def test_headings_that_do_not_fit_together_are_a_conflict(ours, theirs):
     assert merged(OLD, ours + OLD, theirs + OLD) is None
+
+
+@pytest.mark.parametrize("indent", ["  ", "      ", "\t"])
+@pytest.mark.parametrize("example", [["# at night", "close()"], ["== Title"], ["Till", "====", "open"], ["---"]])
+@pytest.mark.parametrize("style", STYLES)
+def test_an_entry_stays_whole_if_its_example_looks_like_a_heading(style, example, indent):
+    def text(*entries):
+        return written({"Unreleased": {"": ["- Old", *entries]}, "1.0": {"": ["- First"]}}, style, tight=False)
+
+    entry = "\n".join(["- Tills can be closed:", "", *(indent + line for line in example)])
+    assert merged(text(), text(entry), text("- Cart")) == text(entry, "- Cart")
+    assert merged(text(), text("- Cart"), text(entry)) == text("- Cart", entry)
+
+
+def test_an_indented_release_heading_is_still_a_conflict():
+    top = "## Unreleased\n\n- Old\n"
+    assert merged(top, top + "- A\n\n ## 1.1\n", top + "- B\n") is None
+
+
+@pytest.mark.parametrize("shape", ["new headings", "shared headings", "scattered entries"])
+def test_the_cost_of_a_merge_grows_linearly(shape):
+    """Eight times the size costs about eight times as much. A quadratic merge would cost 64 times as much."""
+
+    def text(side, size):
+        if shape == "new headings":
+            parts = [f"### {side}{number}\n- entry\n" for number in range(size)] if side else []
+        elif shape == "shared headings":
+            parts = [f"### part{number}\n- entry\n" for number in range(size)] + [f"- {side}\n"] * bool(side)
+        else:
+            parts = [f"- entry{number}\n" + f"- {side}{number}\n" * bool(side) for number in range(size)]
+        return "## Unreleased\n" + "".join(parts)
+
+    def cost(size):
+        versions = [text(side, size) for side in ("", "ours", "theirs")]
+        began = time.thread_time()
+        assert merged(*versions)
+        return time.thread_time() - began
+
+    assert min(cost(8000) for _ in range(2)) < 24 * min(cost(1000) for _ in range(2))
 
 
 def test_converting_all_line_endings_on_one_side_is_a_conflict():
