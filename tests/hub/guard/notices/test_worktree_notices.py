@@ -149,6 +149,11 @@ def test_a_session_that_begins_on_a_pushed_branch_updates_it_in_one_call(box, re
     assert sh(box, repo, "git -C .git/up log -2 --format=%s task").split() == ["MESSAGE", "theirs"]
 
 
+def test_no_forced_push_is_advised_in_a_single_branch_clone(box, repo):
+    (text,) = started_in_worktree(box, repo, f"{REMOTE}; git remote set-branches origin main").finishing_advice
+    assert "--force" not in text
+
+
 @pytest.mark.parametrize(("before", "options"), [("true", "-b task"), (REMOTE, "-b develop")])
 def test_no_forced_push_is_advised_without_a_remote_or_for_a_long_lived_branch(box, repo, before, options):
     assert "--force" not in "".join(started_in_worktree(box, repo, before, options).finishing_advice)
