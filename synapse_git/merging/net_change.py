@@ -16,6 +16,7 @@ from contextlib import closing, suppress
 from enum import IntEnum
 from typing import NamedTuple
 
+from synapse_git.base import package_managers
 from synapse_git.merging import hunks, main_log
 from synapse_git.merging.hunks import Hunk
 from synapse_git.repo import git
@@ -54,6 +55,20 @@ def missing(common_dir: str, base: str, old: str, new: str) -> list[MissingChang
     return found
 
 
+def lost_without_conflict(common_dir: str, base: str, old: str, onto: str, new: str) -> set[str]:
+    """Return the files in which a rebase has lost a change that had no conflict. Raises: CheckoutError.
+
+    The rebase has copied ``base..old`` to ``onto..new``. The paths are those in ``old``.
+    """
+    lost = set()
+    with closing(GitObjects(common_dir)) as objects:
+        with_new, with_onto = (_Comparison(common_dir, objects, base, old, commit) for commit in (new, onto))
+        for change in main_log.diff(common_dir, base, old):
+            if with_new.lacks_clean_part(change, with_onto):
+                lost.add(change.new_path)
+    return lost
+
+
 class _Comparison:
     """A comparison of the change ``base..old`` ("ours") with the commit ``new`` ("theirs")."""
 
@@ -79,10 +94,36 @@ class _Comparison:
             return os.path.join(self._moved_folders[folder], name)
         return change.new_path
 
+    def lacks_clean_part(self, change: DiffEntry, with_onto: _Comparison) -> bool:
+        """Return true if ``new`` lacks a part of ``change`` that merges cleanly with the ``new`` of ``with_onto``."""
+        path = self.path_in_new(change)
+        if self.fate(change, path) is not Fate.ABSENT:
+            return False
+        before, ours, theirs = self._versions(change, path)
+        *_, upstream = with_onto._versions(change, with_onto.path_in_new(change))
+        base, old, onto, new = map(self._text, (before, ours, upstream, theirs))
+        # A deleted or binary file conflicts as a whole if both sides have changed it. So does a lock file, which is
+        # generated again from one side.
+        is_whole = not (ours and upstream and theirs) or package_managers.is_lock_file(path)
+        if is_whole or base is None or old is None or onto is None or new is None:
+            return upstream == before
+        on_main, in_new = hunks.between(base, onto), hunks.between(base, new)
+        still_added = _added_lines(hunks.between(onto, new))
+        for hunk in hunks.between(base, old):
+            # A resolution may move lines, such as a changelog entry that belongs above a new release.
+            added = _added_lines([hunk])
+            is_moved = bool(added) and added <= still_added
+            if not is_moved and not hunks.touching(hunk, on_main) and not hunks.touching(hunk, in_new):
+                return True
+        return False
+
+    def _versions(self, change: DiffEntry, path: str) -> tuple[TreeEntry | None, TreeEntry | None, TreeEntry | None]:
+        """Return the changed file in ``base``, in ``old``, and at ``path`` in ``new``."""
+        before, ours = self._file(self._base, change.old_path), self._file(self._old, change.new_path)
+        return before, ours, self._file(self._new, path)
+
     def fate(self, change: DiffEntry, path: str) -> Fate:
-        before = self._file(self._base, change.old_path)
-        ours = self._file(self._old, change.new_path)
-        theirs = self._file(self._new, path)
+        before, ours, theirs = self._versions(change, path)
         if ours == theirs:
             return Fate.KEPT
         if ours is None or theirs is None:
@@ -127,10 +168,10 @@ def _fate_of_hunk(hunk: Hunk, others: Sequence[Hunk]) -> Fate:
 
     It is kept if the other hunks that touch it remove every line that it removes, and add every line that it adds.
     """
-    # A hunk replaces the base's lines from `first` up to, but not including, `after`.
-    touching = [other for other in others if other.first <= hunk.after and hunk.first <= other.after]
+    touching = hunks.touching(hunk, others)
     if not touching:
         return Fate.ABSENT
+    # A hunk replaces the base's lines from `first` up to, but not including, `after`.
     removed = {line for other in touching for line in range(other.first, other.after)}
     if removed.issuperset(range(hunk.first, hunk.after)) and _added_lines([hunk]) <= _added_lines(touching):
         return Fate.KEPT

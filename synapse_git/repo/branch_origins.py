@@ -17,9 +17,11 @@ from synapse_git.repo.branch_refs import FETCHED, LOCAL
 from synapse_git.repo.mainlines import Mainline, Mainlines
 from synapse_git.repo.reflogs import RefMove
 
-_SWITCH = re.compile(r"checkout: moving from (\S+) to (\S+)")
+_SWITCH = re.compile(r"checkout: moving from (\S+) to (\S+)", re.ASCII)
 # Reflog messages of a move to an existing commit, such as `reset: moving to origin/main`.
-_JUMP = re.compile(r"(?:branch: Created from|branch: Reset to|reset: moving to) (\S+)|merge (\S+): Fast-forward")
+_JUMP = re.compile(
+    r"(?:branch: Created from|branch: Reset to|reset: moving to) (\S+)|merge (\S+): Fast-forward", re.ASCII
+)
 # Reflog messages of a fetch or pull, such as `pull origin main: Fast-forward`. The second group has the arguments.
 _DOWNLOAD = re.compile(r"(fetch|pull)((?: [^ ]+)*?)(?: \(finish\))?: ")
 _UPSTREAM = re.compile(r"FETCH_HEAD|.*@\{(u|upstream)\}", re.IGNORECASE)
@@ -100,7 +102,7 @@ class BranchOrigins:
         if jump := _JUMP.match(move.message):
             return self._is_remote(jump[1] or jump[2])
         if download := _DOWNLOAD.match(move.message):
-            sources = [word for word in download[2].split() if not word.startswith("-")]
+            sources = [word for word in download[2].split(" ") if word and not word.startswith("-")]
             return not sources or sources[0] in self._mainlines.remotes or "://" in sources[0]
         return move.message.startswith("Branch: renamed ")
 

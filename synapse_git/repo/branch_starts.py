@@ -17,12 +17,12 @@ from synapse_git.repo.branch_refs import FETCHED, LOCAL, Ref
 from synapse_git.repo.reflogs import RefMove
 
 _REBASE_START = re.compile(r"[^:]*\(start\): checkout (.+)")
-_REBASE_END = re.compile(r"[^:]*\(finish\): \S+ onto ([0-9a-f]+)")
-_PULLED_ONTO = re.compile(r"pull (?:\S+ )*(?:--rebase|-r)(?: \S+)*: Fast-forward")
+_REBASE_END = re.compile(r"[^:]*\(finish\): \S+ onto ([0-9a-f]+)", re.ASCII)
+_PULLED_ONTO = re.compile(r"pull (?:\S+ )*(?:--rebase|-r)(?: \S+)*: Fast-forward", re.ASCII)
 _RECREATED = re.compile(r"branch: Reset to (.+)")
 _RESET = re.compile(r"reset: moving to (.+)")
-_SWITCH = re.compile(r"checkout: moving from \S+ to (.+)")
-_COPIED = re.compile(r"Branch: copied (\S+) to \S+")
+_SWITCH = re.compile(r"checkout: moving from \S+ to (.+)", re.ASCII)
+_COPIED = re.compile(r"Branch: copied (\S+) to \S+", re.ASCII)
 # Revisions that normally are not branch names: '', `@`, `HEAD`, `FETCH_HEAD` or a commit id. A branch could still have
 # such a name.
 _NAMELESS = re.compile(r"|@|[A-Z_]*HEAD|[0-9a-f]{4,}")

@@ -322,6 +322,15 @@ def output(repository: Repository, *arguments: str, ok: Collection[int] = (0,)) 
     return os.fsdecode(start(repository, *arguments).result(ok)).removesuffix("\n")
 
 
+def lines(printed: str) -> list[str]:
+    r"""Split Git's output into its non-empty lines. `str.splitlines` would also split a ref's name, as at U+2028.
+
+    >>> lines("refs/heads/a\x85b\nrefs/heads/c\n")
+    ['refs/heads/a\x85b', 'refs/heads/c']
+    """
+    return [line for line in printed.split("\n") if line]
+
+
 def commit_id(directory: str, revision: str) -> str:
     """Return the id of the commit that ``revision`` names, or '' if there is none. Raises: GitFailed, GitTimeout."""
     # `:/text` searches commit messages, and would take the suffix `^{commit}` for a part of its pattern.

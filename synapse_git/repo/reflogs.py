@@ -101,7 +101,7 @@ def pushes(common_dir: str, limit: int = 2000) -> list[tuple[str, str]]:
     by_push = ("--basic-regexp", "--grep-reflog=^update by push")  # grep.patternType may say otherwise
     options = ("--walk-reflogs", "--remotes", *by_push, f"--max-count={limit}", "--format=%H %gD")
     found = []
-    for line in git.output(common_dir, *git.LOG, *options, "--").splitlines():
+    for line in git.lines(git.output(common_dir, *git.LOG, *options, "--")):
         commit, selector = line.split(" ", 1)
         found.append((selector.rpartition("@{")[0], commit))
     return found

@@ -43,7 +43,7 @@ def uses_pull_requests(settings: Mapping[str, str]) -> bool:
 
 def names(directory: str) -> list[str]:
     """List the names of the remotes. Raises: CheckoutError."""
-    return git.output(directory, "remote").splitlines()
+    return git.lines(git.output(directory, "remote"))
 
 
 def counterpart(directory: str, main: str) -> RemoteBranch | None:
@@ -52,7 +52,7 @@ def counterpart(directory: str, main: str) -> RemoteBranch | None:
     That is its upstream, or else the branch of the same name on the `primary` remote. Raises: CheckoutError.
     """
     form = "%(refname) %(upstream:remotename) %(upstream:remoteref)"
-    for row in git.output(directory, "for-each-ref", f"--format={form}", _HEADS + main).splitlines():
+    for row in git.lines(git.output(directory, "for-each-ref", f"--format={form}", _HEADS + main)):
         ref, remote, remote_ref = row.split(" ", 2)
         if ref == _HEADS + main and remote not in ("", ".") and remote_ref.startswith(_HEADS):
             return RemoteBranch(remote, remote_ref.removeprefix(_HEADS))

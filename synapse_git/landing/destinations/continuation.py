@@ -110,11 +110,18 @@ def continuing_tips(common_dir: str, compare: Rewrites, pushed: str, moves: Sequ
     # `latest_rewrite` is the pushed commit or its latest rewrite. `latest_tip` may have unpushed commits on top of
     # that, which the branch is free to drop.
     latest_rewrite, latest_tip = pushed, moves[0].commit
+    has_copies = False
     for previous, move in pairwise(moves):
+        # A rebase may have lost some lines, and the next commit or amend restores them. That tip still has the copies.
+        is_copying = rewrites.is_rebase(move.message) or move.message.startswith(_CHERRY_PICKS)
+        is_repair = has_copies and previous.commit not in continuing and move.message.startswith(("commit", *AMENDS))
+        has_copies = is_copying or is_repair
         is_amend = move.message.startswith(AMENDS) and previous.commit in continuing
         if _contains_any(common_dir, move.commit, continuing):
             latest_tip = move.commit
-        elif is_amend or _keeps_work(common_dir, compare, previous, move, latest_rewrite, latest_tip):
+        elif is_amend or _keeps_work(
+            common_dir, compare, previous, move, latest_rewrite, latest_tip, by_copying=has_copies
+        ):
             latest_rewrite = latest_tip = move.commit
         else:
             continue
@@ -123,11 +130,17 @@ def continuing_tips(common_dir: str, compare: Rewrites, pushed: str, moves: Sequ
 
 
 def _keeps_work(
-    common_dir: str, compare: Rewrites, previous: RefMove, move: RefMove, latest_rewrite: str, latest_tip: str
+    common_dir: str,
+    compare: Rewrites,
+    previous: RefMove,
+    move: RefMove,
+    latest_rewrite: str,
+    latest_tip: str,
+    *,
+    by_copying: bool,
 ) -> bool:
     """Return true if the tip after ``move`` has all changes of ``latest_rewrite``, or all of ``latest_tip``."""
     rebased_from = previous.commit if rewrites.is_rebase(move.message) else ""
-    by_copying = bool(rebased_from) or move.message.startswith(_CHERRY_PICKS)
     # A reset to an ancestor rewrites nothing. In that case, compare only with the pushed changes, because the later
     # commits cannot stand in for them.
     tips = {latest_rewrite} if _contains_any(common_dir, latest_tip, {move.commit}) else {latest_rewrite, latest_tip}

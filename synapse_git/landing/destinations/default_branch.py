@@ -16,7 +16,7 @@ def successor(network: Network, directory: str, old: RemoteBranch) -> RemoteBran
     listed = network.list_refs(directory, old.remote, "HEAD", ref)
     printed = os.fsdecode(listed.printed)
     default = DEFAULT_BRANCH.search(printed)
-    if not listed.ok or default is None or ref in printed.split():
+    if not listed.ok or default is None or f"\t{ref}\n" in printed:
         return None
     return RemoteBranch(old.remote, default[1])
 

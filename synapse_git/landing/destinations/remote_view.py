@@ -16,11 +16,11 @@ from synapse_git.landing.destinations.network import Network
 from synapse_git.landing.destinations.push_target import Target
 from synapse_git.landing.model.invocation import LandContext
 from synapse_git.landing.model.steps import Done
-from synapse_git.repo import git, remotes
+from synapse_git.repo import git, mainlines, remotes
 from synapse_git.repo.remotes import RemoteBranch
 
 # Matches "ref: refs/heads/main<tab>HEAD" in the output of `git ls-remote --symref`.
-DEFAULT_BRANCH = re.compile(r"^ref: refs/heads/(\S+)\tHEAD$", re.MULTILINE)
+DEFAULT_BRANCH = re.compile(r"^ref: refs/heads/(\S+)\tHEAD$", re.MULTILINE | re.ASCII)
 
 
 class RemoteView:
@@ -39,6 +39,10 @@ class RemoteView:
     def tip(self, target: Target) -> str:
         """Return the commit that a push to ``target`` would replace, or '' if there is none."""
         return self._fetched(target.branch)
+
+    def can_see(self, target: Target) -> bool:
+        """Return true if `tip` finds ``target`` once it is pushed. A single-branch clone keeps no ref for it."""
+        return target.is_tracked and mainlines.read(self._common_dir).tracks_pushes(target.name)
 
     def default(self, remote: str) -> str:
         """Return the name of the remote's default branch, or '' if it has none."""
@@ -89,6 +93,9 @@ class LiveRemoteView(RemoteView):
             self._raise_if_failed(self._network.fetch_commits(self._root, target.url, ref), target.short)
         return tip
 
+    def can_see(self, target: Target) -> bool:  # noqa: ARG002
+        return True
+
     def default(self, remote: str) -> str:
         # This is called for its side effect: it stores the default branch that the remote names.
         self._list_refs(remote, remote, remote)
@@ -125,7 +132,7 @@ class LiveRemoteView(RemoteView):
         printed = os.fsdecode(done.printed)
         if default := DEFAULT_BRANCH.search(printed):
             self._defaults[remote] = default[1]
-        rows = (line.partition("\t") for line in printed.splitlines())
+        rows = (line.partition("\t") for line in git.lines(printed))
         return {ref: commit for commit, _, ref in rows}
 
     def _raise_if_failed(self, done: Done, subject: str) -> None:

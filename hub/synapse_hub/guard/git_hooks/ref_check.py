@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 
-from synapse_git.repo import checkout, guard_settings
+from synapse_git.repo import checkout, git, guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.guard.claims import overrides
@@ -91,7 +91,7 @@ class RefCheck:
         self._after_commit.check_head(here)
         ctx = self._guard.context(author, here)
         ctx.current = step
-        updated = {line.split(" ", 2)[-1] for line in call.lines.splitlines()}
+        updated = {line.split(" ", 2)[-1] for line in git.lines(call.lines)}
         moves = (move for move in forced if f"refs/heads/{move.branch}" in updated)
         facts = [fact for move in moves for fact in ref_lookups.branch_moved(ctx, here, move)]
         with self._log.refusals(author.name, here, Action.REF):

@@ -38,7 +38,7 @@ def check(checkouts: Checkouts, sessions: Sessions, call: HookCall) -> list[str]
         repo_bases = bases.read(here.common_dir)
         # Git passes one line for each ref: local ref, local commit, remote ref, remote commit. A commit of all zeros
         # means that the ref does not exist on that side.
-        for _, new, ref, old in (line.rsplit(" ", 3) for line in call.lines.splitlines()[:_MAX_REFS]):
+        for _, new, ref, old in (line.rsplit(" ", 3) for line in git.lines(call.lines)[:_MAX_REFS]):
             target = RemoteBranch(call.arguments[0], ref.removeprefix(LOCAL))
             is_long_lived = repo_bases.mainlines.is_long_lived(target.name) or mainlines.is_permanent(target.name)
             if not ref.startswith(LOCAL) or not new.strip("0") or is_long_lived:
