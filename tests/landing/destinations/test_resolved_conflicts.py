@@ -17,7 +17,7 @@ WAYS = {
 
 @pytest.fixture
 def one(project, remote):
-    """A pushed worktree. Its commit changes line 5 and adds a line 16, in `n` and in a lock file. It also adds files."""
+    """A pushed worktree. Its commit changes line 5 and adds a line 16 in `n` and a lock file. It adds files too."""
     project.commit("seq 20 >n; cp n yarn.lock; git add -A; git commit -qm files; echo >other")
     project.sh("git push -q")
     script = f"{change(5, 'mine')}; awk '1; NR == 15 {{ print \"check\" }}' n >new; mv new n; cp n yarn.lock"
