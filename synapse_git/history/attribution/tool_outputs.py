@@ -1,4 +1,4 @@
-"""Judge how likely a command is to write a tracked file that it does not name: a lock file or a test snapshot.
+"""Judge how likely a command is to write a file that it does not name: a lock file, a test snapshot or a report.
 
 This module does no I/O.
 """
@@ -12,6 +12,8 @@ from fnmatch import fnmatchcase
 from typing import NamedTuple
 
 from synapse_git.base import package_managers
+from synapse_git.history.attribution import generated_names
+from synapse_git.history.attribution.manifests import is_written_by_installers
 from synapse_git.history.attribution.writing_steps import WriteExtent, WritingStep
 from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers, names
 
@@ -21,6 +23,12 @@ _SNAPSHOTS = """
     *.snap *.snap.new *.pending-snap *.snapshot *.ambr *.golden *.received.* */snapshots/snap_*.py
     */snapshots/*.[jt]s.md */__snapshots__/* */__*_snapshots__/* */__screenshots__/* */.snapshots/*
     */tap-snapshots/* *.*-snapshots/* */cypress/snapshots/* */tests/snapshots/* */_snaps/* *cassettes/*.y*ml
+"""
+# The caches, reports and compiled files of tests and builds, which a project may have failed to ignore.
+_BY_PRODUCTS = """
+    */.*cache */.*cache/* */.hypothesis/* */.tox/* */.nox/* */.gradle/* */.turbo/* */test-results/* */*-report/*
+    */.coverage */.coverage.* /coverage/* */coverage.xml */coverage*.json */coverage.txt */htmlcov/* */.nyc_output/*
+    *lcov.info */junit*.xml *.out *.prof *.profraw *.gcda *.gcno *.pyc *.o *.class /build/* */dist/* */target/*
 """
 
 
@@ -64,7 +72,16 @@ def only_writer(manifests: Iterable[Manifest]) -> Writer | None:
 
 def is_snapshot(path: str) -> bool:
     """Return true if ``path``, relative to the worktree's root, is named like a test snapshot."""
-    return any(fnmatchcase(f"/{path.lower()}", pattern) for pattern in _SNAPSHOTS.split())
+    return _matches(path, _SNAPSHOTS)
+
+
+def is_by_product(path: str) -> bool:
+    """Return true if ``path``, relative to the worktree's root, is named like a file that tests or builds create."""
+    return _matches(path, _BY_PRODUCTS) or generated_names.is_generated(path) or is_written_by_installers(path)
+
+
+def _matches(path: str, patterns: str) -> bool:
+    return any(fnmatchcase(f"/{path.lower()}", pattern) for pattern in patterns.split())
 
 
 def expectation(step: WritingStep, path: str, *, has_own_manifest: bool, has_one_declarer: bool) -> Expectation:

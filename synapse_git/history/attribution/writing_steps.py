@@ -95,6 +95,7 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
         own_command: the name of our subcommand, if the step is one that writes only during its `CommandSpan`.
         outputs: patterns for the names of the lock files and manifests that the step's package manager updates.
         runs_tests: the step runs tests, and so may write snapshots.
+        adds_no_source: the step only tests, checks, builds or starts a branch. A file that it creates is a by-product.
     """
 
     kind: StepKind
@@ -114,6 +115,7 @@ class WritingStep(msgspec.Struct, frozen=True, omit_defaults=True):
     own_command: str = ""
     outputs: tuple[str, ...] = ()
     runs_tests: bool = False
+    adds_no_source: bool = False
 
     def has_target(self, path: str, within: str = "") -> bool:
         """Return true if a target is ``path`` or a directory above it. With ``within``, ignore targets outside that."""

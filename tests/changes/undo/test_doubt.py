@@ -80,6 +80,25 @@ def test_a_programs_expected_output_is_undone(box, clone, command, path):
     assert clone.sh("git status -s") == "?? notes\n"
 
 
+@pytest.mark.parametrize("choice", [["--last"], ["claude-1"], ["--last", "--force"]])
+def test_a_file_created_during_tests_stays_out_of_undo(box, clone, choice):
+    play(clone, "pytest -q", "echo MINE >plans.md; echo lines >.coverage")
+    assert "plans.md: it changed while `pytest` ran" in box.done("synapse-git", "undo", *choice)
+    assert clone.sh("git status -s") == "?? notes\n?? plans.md\n"
+
+
+def test_a_file_created_during_tests_stays_out_of_the_commit(clone):
+    play(clone, "npm test", "echo MINE >plans.md; echo cart >cart.snap")
+    assert "Left out: changes in plans.md" in clone.agent.run("synapse-git commit -m fix").result.text
+    assert clone.sh("git show --format= --name-only").split() == ["cart.snap", "long"]
+
+
+def test_the_agent_removes_its_tests_report_without_approval(clone):
+    play(clone, "pytest --junitxml=run.xml", "echo passed >run.xml; echo lines >.coverage")
+    clone.agent.run("rm run.xml .coverage")
+    assert clone.sh("git status -s") == " M long\n?? notes\n"
+
+
 @pytest.mark.parametrize("command", ["go build", "npm test"])
 def test_a_file_the_user_renames_during_the_command_is_not_deleted(box, clone, command):
     before = read(clone, "docs/guide.md")

@@ -135,3 +135,58 @@ def test_an_install_belongs_to_the_installer_while_another_command_runs(calls, n
     calls.begin(neighbour)
     calls.begin("npm install mail")
     assert calls.names("package.json") == calls.names("package-lock.json") == ["claude-2"]
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "python3 -m unittest -q",
+        "uv run pytest docs | tail -5",
+        "pytest --junitxml=run.xml >run.txt",
+        "npm test -- -u",
+        "npm run lint",
+        "mypy .",
+        "./run_tests.sh",
+        "npm ci && npm run build && npm test",
+        "make -j4 && make test",
+        "go build ./... && go test ./...",
+        "git switch -c fix && cargo test",
+        "git stash && pytest; git stash pop",
+        "pytest && git commit -am fix",
+    ],
+)
+@pytest.mark.parametrize("path", ["notes.md", "docs/coverage.md", "src/cache/store.py"])
+def test_a_file_created_during_checks_may_be_the_users(calls, command, path):
+    calls.begin(command)
+    assert calls.names(path, tracked=False) == ["claude-1 or you"]
+
+
+@pytest.mark.parametrize(
+    ("command", "path"),
+    [
+        ("pytest >run.txt", "run.txt"),
+        ("pytest --junitxml=run.xml", "run.xml"),
+        ("pytest --cov-report html:pages", "pages/index.html"),
+        ("go test -coverprofile=lines.txt ./...", "lines.txt"),
+        ("go test ./... -update", "testdata/cart.txt"),
+        ("pytest --cov", ".coverage"),
+        ("pytest", "src/__pycache__/cart.cpython-312.pyc"),
+        ("mypy .", ".mypy_cache/3.12/cart.json"),
+        ("cargo test", "Cargo.lock"),
+        ("npm run build && npm test", "dist/cart.js"),
+        ("npm run build && npm test", SNAPSHOT),
+        ("alembic revision -m carts && pytest", "versions/carts.py"),
+        ("cargo new cart && cargo test", "cart/src/main.rs"),
+        ("make generate && make test", "src/client.go"),
+    ],
+)
+def test_a_new_file_that_the_call_is_meant_to_write_is_the_agents(calls, command, path):
+    calls.begin(command)
+    assert calls.names(path, tracked=False) == ["claude-1"]
+
+
+def test_tests_may_write_ignored_files_and_their_agents_generated_ones(calls):
+    calls.begin("pytest")
+    generated = frozenset({Writer(("claude-1",), "probably")})
+    assert calls.names("data.db", tracked=False, ignored=True) == ["claude-1"]
+    assert calls.names("data.db", tracked=False, owners=generated) == ["claude-1"]

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import os
 import re
+from itertools import pairwise
 from typing import Literal
 
 from synapse_hub.shell.files import file_changes
@@ -96,7 +97,10 @@ _FILE_FORMATTERS = _names("autopep8 biome black clang-format eslint gofmt isort 
 # Subcommands and options that may appear next to those files, and that take no value.
 _FORMATTER_FLAGS = _names("check format lint -a -i -q -w --fix --in-place --quiet --silent --unsafe-fixes --write")
 # Options that make a checker rewrite files, such as `--fix` or `--update-snapshots`.
-_FIXING = re.compile(r"-[uwaA]|--(fix|write|update|apply|bless|auto-?correct|(inline-)?snapshot|force-regen|accept).*")
+_FIXING = re.compile(
+    r"-[uwaA]|-update|--(fix|write|update|apply|bless|auto-?correct|(inline-)?snapshot|force-regen|accept).*"
+)
+_OUTPUT_OPTION = re.compile(r"-o|-.*(out|report|result|xml|html|json|log|profile|coverage|temp).*", re.IGNORECASE)
 _INTERPRETER = re.compile(r"(python|pypy|node|ruby|php|bash|sh|zsh)[\d.]*")
 TASK_RUNNERS = _names(
     "bazel bun cargo composer deno dotnet flutter go gradle gradlew just make manage.py mix mvn mvnw npm nx pnpm rails "
@@ -156,6 +160,29 @@ def runs_tests(command: ShellCommand) -> bool:
     if "test" in words:
         return command.program not in _LINTERS
     return not any(word in _LINTERS or _STATIC_CHECK.fullmatch((word or "")[:200]) for word in words[:3])
+
+
+def adds_no_source(command: ShellCommand) -> bool:
+    """Return true if the command only tests, checks, builds or starts a branch, and so creates no source file."""
+    if not command.words:
+        return False
+    return runs_tests(command) or _only_checks(command.words) or _only_builds(command) or only_starts_branch(command)
+
+
+def _only_builds(command: ShellCommand) -> bool:
+    if command.program not in TASK_RUNNERS:
+        return command.program == "tsc"
+    operands = arguments(command.words[1:], _RUNNER_OPTIONS_WITH_VALUE).operands
+    # `make` without a target builds.
+    task = next((word for word in operands if word != "run"), "build")
+    return task in ("build", "compile", "all")
+
+
+def output_paths(command: ShellCommand) -> list[str]:
+    """Return the paths to which a test runner or checker is told to write, as in ``pytest --junitxml=report.xml``."""
+    words = [part for word in command.words for part in (word or "").split("=", 1)]
+    # A format may precede the path, as in `--cov-report=xml:report.xml`.
+    return [value.rpartition(":")[2] for option, value in pairwise(words) if _OUTPUT_OPTION.fullmatch(option)]
 
 
 def only_reads(command: ShellCommand) -> bool:
