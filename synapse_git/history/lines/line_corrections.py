@@ -70,7 +70,8 @@ def _replacement(leaving: Mapping[int, Correctable], arriving: Mapping[int, byte
         return indexes
     edits = [at_new for _, at_new in edited_pairs(old_texts, new_texts)]
     if not edits:
-        return []
+        # Blank lines at the end, as a formatter adds them, separate nothing.
+        return [] if any(map(bytes.strip, new_texts[blanks[0] :])) else indexes[: blanks[0]]
     start = max((at + 1 for at in blanks if at < edits[0]), default=0)
     end = min((at for at in blanks if at > edits[-1]), default=len(indexes))
     return indexes[start:end]

@@ -17,7 +17,7 @@ current write, until `line_owners.assign_fresh` replaces it. This module does no
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from itertools import groupby, pairwise
+from itertools import chain, groupby, pairwise
 
 from synapse_git.history.lines import (
     boilerplate,
@@ -341,8 +341,7 @@ class Segment:
         # The blank lines around moved code are part of the move.
         if self.has_moved_code:
             return
-        runs = [[*run] for is_new, run in groupby(range(len(self.new)), self.arriving.__contains__) if is_new]
-        for run in runs:
+        for run in self._arriving_runs():
             if any(index in self.of_head or is_significant(self.new[index]) for index in run):
                 continue
             if self._ends_new_block(run):
@@ -376,16 +375,31 @@ class Segment:
 
         ``lines`` is the whole file before the save.
         """
-        above = (lines[index] for index in reversed(range(self.low)))
-        below = (lines[index] for index in range(self.high, len(lines)))
         leaving = {index: self.old[index] for index in self.leaving}
-        arriving = {index: self.new[index] for index in self.arriving}
-        if not leaving and not any(map(line_matching.indentation, arriving.values())):
+        # A save that also formats the file has the reformatted lines in the same hunk as an insertion. Those lines are
+        # then the insertion's neighbours.
+        for run in [range(len(self.new))] if leaving else self._arriving_runs():
+            arriving = {index: self.new[index] for index in run if index in self.arriving}
+            found = line_corrections.find(leaving, arriving, self._agents_around(lines, run))
+            self._corrections = found._replace(added=self._corrections.added | found.added)
+
+    def _arriving_runs(self) -> list[range]:
+        """Return the indexes in ``new`` of each run of consecutive arriving lines."""
+        runs = [[*run] for is_new, run in groupby(range(len(self.new)), self.arriving.__contains__) if is_new]
+        return [range(run[0], run[-1] + 1) for run in runs]
+
+    def _agents_around(self, lines: Sequence[Line], run: range) -> Writers:
+        """Return the agents who wrote the lines on both sides of the new lines at the indexes ``run``."""
+        new_above = map(self._added, reversed(range(run.start)))
+        new_below = map(self._added, range(run.stop, len(self.new)))
+        above = chain(new_above, (lines[index] for index in reversed(range(self.low))))
+        below: Iterable[Line] = chain(new_below, (lines[index] for index in range(self.high, len(lines))))
+        if not self.leaving and not any(line_matching.indentation(self.new[index]) for index in run):
             # The user has only inserted unindented lines, which continue no block. An agent's blank line below them,
             # perhaps from a formatter, does not put them inside that agent's code. So skip blank lines.
             below = (line for line in below if line.text.strip())
-        found = line_corrections.find(leaving, arriving, line_corrections.enclosing_agents(above, below))
-        self._corrections = found._replace(added=self._corrections.added | found.added)
+        # The save's other new lines are still marked `FRESH`, which is no agent.
+        return line_corrections.enclosing_agents(above, below) - FRESH
 
     def lines(self, writer: Writer) -> list[Line]:
         """Return the lines that replace ``old`` in the file's list: the added ones, and those on record as removed."""
