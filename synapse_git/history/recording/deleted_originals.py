@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 import stat
+from collections.abc import Iterator
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_matching
@@ -28,7 +29,7 @@ class Renames:
         self._objects = objects
 
     def committed_lines(self, path: str, state: FileState) -> set[bytes]:
-        """If ``path`` is a new file, return the lines that HEAD has in the worktree's deleted files.
+        """If ``path`` is a new file, return the lines that HEAD has in the worktree's deleted or replaced files.
 
         Several deleted files are read, since a file may also have been split or joined.
         """
@@ -43,4 +44,29 @@ class Renames:
         bases = (states[old].base.partition(" ") for old in deleted[:_MAX_CANDIDATES])
         blobs = [blob for mode, _, blob in bases if stat.S_ISREG(int(mode, 8))]
         contents = self._objects.read_all(blobs, HISTORY_MAX_FILE_BYTES).values()
-        return {line for content in contents for line in line_matching.split(content or b"")}
+        in_deleted = {line for content in contents for line in line_matching.split(content or b"")}
+        return in_deleted.union(self._replaced_lines(path, state))
+
+    def _replaced_lines(self, path: str, state: FileState) -> Iterator[bytes]:
+        """Yield the lines that HEAD has under the file's old name, if another file has taken that name.
+
+        After ``mv a b; mv c a``, the file ``a`` is not deleted. But it changed when ``b`` appeared, and it lacks most
+        of HEAD's lines.
+        """
+        for other in self._changed_at_creation(path, state):
+            recorded = self._store.file(self._worktree, other)
+            if recorded is None or not recorded.base:
+                continue
+            of_head = [run for run in recorded.ownership.runs or () if not run.added_by]
+            removed = [text for run in of_head if run.removed_by for text in run.texts]
+            if 2 * len(removed) > sum(run.count for run in of_head):
+                yield from removed
+
+    def _changed_at_creation(self, path: str, state: FileState) -> set[str]:
+        """Return the files whose changes were recorded just before or after the creation of ``path``."""
+        latest = self._store.latest_entries_of(self._worktree, path, 1)
+        if not latest:
+            return set()
+        created = self._store.first_entry_since(latest[0], state.since).id
+        nearby = map(self._store.entry, range(created - _MAX_CANDIDATES, created + _MAX_CANDIDATES))
+        return {stored.path for stored in nearby if stored and stored.worktree == self._worktree}

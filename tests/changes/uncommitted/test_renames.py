@@ -147,3 +147,15 @@ def test_a_deletion_without_a_line_owner_survives_undoing_two_renames(box, delet
     repo.run("ana", f"mv between {name}")
     assert repo.undo("ana").left == []
     assert repo.picture() == {"old": (expected.encode(), False)}
+
+
+@pytest.mark.parametrize("moves", [["git mv old new", "git mv other old"], ["mv old new; mv other old"]])
+def test_a_replaced_line_stays_the_editors_change_when_the_old_name_is_reused(box, moves):
+    other = "cart = load(user)\ntotal = price(cart)\nprint(total)\n"
+    repo = Recorded(box, {"old": HEAD, "other": other})
+    for move in moves:
+        repo.run("ana", move)
+    repo.run("you", "perl -pi -e 's/^line 2$/by hand/' new")
+    assert "+line 2" in changed_lines(repo.synapse("diff", "ana"))
+    assert repo.undo("you").left == []
+    assert (repo.read("new"), repo.read("old")) == (HEAD, other)
