@@ -13,7 +13,6 @@ from typing import NamedTuple
 
 from synapse_git.base import package_managers
 from synapse_git.history.attribution import generated_names
-from synapse_git.history.attribution.manifests import is_written_by_installers
 from synapse_git.history.attribution.writing_steps import WriteExtent, WritingStep
 from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers, names
 
@@ -26,9 +25,10 @@ _SNAPSHOTS = """
 """
 # The caches, reports and compiled files of tests and builds, which a project may have failed to ignore.
 _BY_PRODUCTS = """
-    */.*cache */.*cache/* */.hypothesis/* */.tox/* */.nox/* */.gradle/* */.turbo/* */test-results/* */*-report/*
+    */.*cache */.*cache/* */.hypothesis/* */.tox/* */.nox/* */node_modules/* */.venv/* *.egg-info/* */.gradle/*
     */.coverage */.coverage.* /coverage/* */coverage.xml */coverage*.json */coverage.txt */htmlcov/* */.nyc_output/*
     *lcov.info */junit*.xml *.out *.prof *.profraw *.gcda *.gcno *.pyc *.o *.class /build/* */dist/* */target/*
+    */test-results/* */playwright-report/*
 """
 
 
@@ -77,7 +77,7 @@ def is_snapshot(path: str) -> bool:
 
 def is_by_product(path: str) -> bool:
     """Return true if ``path``, relative to the worktree's root, is named like a file that tests or builds create."""
-    return _matches(path, _BY_PRODUCTS) or generated_names.is_generated(path) or is_written_by_installers(path)
+    return _matches(path, _BY_PRODUCTS) or generated_names.is_generated(path) or package_managers.is_lock_file(path)
 
 
 def _matches(path: str, patterns: str) -> bool:

@@ -7,13 +7,12 @@ does not say which copy is Ana's, but its neighbours do. This module does no I/O
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.marked_lines import FRESH, Line, Undone
-from synapse_git.history.lines.writers import NOBODY
 
 
 def place_repeated_lines(lines: Sequence[Line], returned: Sequence[Undone]) -> tuple[Sequence[Line], Sequence[Undone]]:
@@ -33,16 +32,14 @@ def place_repeated_lines(lines: Sequence[Line], returned: Sequence[Undone]) -> t
         for row, at in _continuing(hunk.added, texts, anchors):
             line = result[fresh[at]]
             if row not in placed and counts[texts[at]] > 1 and line.added_by >= FRESH:
-                corrects = dict(hunk.corrections).get(texts[at], NOBODY) or line.corrects
+                corrects = dict(hunk.corrections).get(texts[at], line.corrects)
                 result[fresh[at]] = line._replace(added_by=line.added_by - FRESH | hunk.owners, corrects=corrects)
                 placed.add(row)
         rest.append(replace(hunk, added=tuple(text for row, text in enumerate(hunk.added) if row not in placed)))
     return result, rest
 
 
-def _continuing(
-    block: Sequence[bytes], texts: Sequence[bytes], anchors: Mapping[bytes, int]
-) -> Iterator[tuple[int, int]]:
+def _continuing(block: Sequence[bytes], texts: list[bytes], anchors: dict[bytes, int]) -> Iterator[tuple[int, int]]:
     """Yield the indexes in ``block`` and in ``texts`` of the lines that follow an anchor in both, or precede it.
 
     ``anchors`` has the index of each line that occurs only once in ``texts``.

@@ -147,7 +147,8 @@ def test_an_install_belongs_to_the_installer_while_another_command_runs(calls, n
         "npm run lint",
         "mypy .",
         "./run_tests.sh",
-        "npm ci && npm run build && npm test",
+        "npm run build && npm test",
+        "jest --coverage src",
         "make -j4 && make test",
         "go build ./... && go test ./...",
         "git switch -c fix && cargo test",
@@ -155,7 +156,7 @@ def test_an_install_belongs_to_the_installer_while_another_command_runs(calls, n
         "pytest && git commit -am fix",
     ],
 )
-@pytest.mark.parametrize("path", ["notes.md", "docs/coverage.md", "src/cache/store.py"])
+@pytest.mark.parametrize("path", ["notes.md", "docs/coverage.md", "src/cache/store.py", "requirements.txt"])
 def test_a_file_created_during_checks_may_be_the_users(calls, command, path):
     calls.begin(command)
     assert calls.names(path, tracked=False) == ["claude-1 or you"]
@@ -173,6 +174,8 @@ def test_a_file_created_during_checks_may_be_the_users(calls, command, path):
         ("pytest", "src/__pycache__/cart.cpython-312.pyc"),
         ("mypy .", ".mypy_cache/3.12/cart.json"),
         ("cargo test", "Cargo.lock"),
+        ("go test ./...", "api/go.sum"),
+        ("npm install mail && npm test", "package.json"),
         ("npm run build && npm test", "dist/cart.js"),
         ("npm run build && npm test", SNAPSHOT),
         ("alembic revision -m carts && pytest", "versions/carts.py"),

@@ -97,10 +97,8 @@ _FILE_FORMATTERS = _names("autopep8 biome black clang-format eslint gofmt isort 
 # Subcommands and options that may appear next to those files, and that take no value.
 _FORMATTER_FLAGS = _names("check format lint -a -i -q -w --fix --in-place --quiet --silent --unsafe-fixes --write")
 # Options that make a checker rewrite files, such as `--fix` or `--update-snapshots`.
-_FIXING = re.compile(
-    r"-[uwaA]|-update|--(fix|write|update|apply|bless|auto-?correct|(inline-)?snapshot|force-regen|accept).*"
-)
-_OUTPUT_OPTION = re.compile(r"-o|-.*(out|report|result|xml|html|json|log|profile|coverage|temp).*", re.IGNORECASE)
+_FIXING = re.compile(r"-[uwaA]|--?(fix|write|update|apply|bless|auto-?correct|(inline-)?snapshot|force-regen|accept).*")
+_OUTPUT_OPTION = re.compile(r"-o|-.*(output|report|xml|html|profile|basetemp)(-?(file|dir))?", re.IGNORECASE)
 _INTERPRETER = re.compile(r"(python|pypy|node|ruby|php|bash|sh|zsh)[\d.]*")
 TASK_RUNNERS = _names(
     "bazel bun cargo composer deno dotnet flutter go gradle gradlew just make manage.py mix mvn mvnw npm nx pnpm rails "
@@ -164,9 +162,8 @@ def runs_tests(command: ShellCommand) -> bool:
 
 def adds_no_source(command: ShellCommand) -> bool:
     """Return true if the command only tests, checks, builds or starts a branch, and so creates no source file."""
-    if not command.words:
-        return False
-    return runs_tests(command) or _only_checks(command.words) or _only_builds(command) or only_starts_branch(command)
+    only_checks = runs_tests(command) or writes_besides(command) == "untracked"
+    return only_checks or _only_builds(command) or only_starts_branch(command)
 
 
 def _only_builds(command: ShellCommand) -> bool:
