@@ -25,10 +25,9 @@ _SNAPSHOTS = """
 """
 # The caches, reports and compiled files of tests and builds, which a project may have failed to ignore.
 _BY_PRODUCTS = """
-    */.*cache */.*cache/* */.hypothesis/* */.tox/* */.nox/* */node_modules/* */.venv/* *.egg-info/* */.gradle/*
+    */.*cache */.*cache/* */.hypothesis/* */node_modules/* *.egg-info/* */.gradle/* /build/* */dist/* */target/*
     */.coverage */.coverage.* /coverage/* */coverage.xml */coverage*.json */coverage.txt */htmlcov/* */.nyc_output/*
-    *lcov.info */junit*.xml *.out *.prof *.profraw *.gcda *.gcno *.pyc *.o *.class /build/* */dist/* */target/*
-    */test-results/* */playwright-report/*
+    *lcov.info */junit*.xml */test-results/* */playwright-report/* *.out *.prof *.profraw *.gcda *.pyc *.o *.class
 """
 
 

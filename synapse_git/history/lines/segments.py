@@ -383,15 +383,14 @@ class Segment:
             found = line_corrections.find(leaving, arriving, self._agents_around(lines, run))
             self._corrections = found._replace(added=self._corrections.added | found.added)
 
-    def _arriving_runs(self) -> list[range]:
+    def _arriving_runs(self) -> list[Sequence[int]]:
         """Return the indexes in ``new`` of each run of consecutive arriving lines."""
-        runs = [[*run] for is_new, run in groupby(range(len(self.new)), self.arriving.__contains__) if is_new]
-        return [range(run[0], run[-1] + 1) for run in runs]
+        return [[*run] for is_new, run in groupby(range(len(self.new)), self.arriving.__contains__) if is_new]
 
-    def _agents_around(self, lines: Sequence[Line], run: range) -> Writers:
+    def _agents_around(self, lines: Sequence[Line], run: Sequence[int]) -> Writers:
         """Return the agents who wrote the lines on both sides of the new lines at the indexes ``run``."""
-        new_above = map(self._added, reversed(range(run.start)))
-        new_below = map(self._added, range(run.stop, len(self.new)))
+        new_above = map(self._added, reversed(range(min(run, default=0))))
+        new_below = map(self._added, range(max(run, default=0) + 1, len(self.new)))
         above = chain(new_above, (lines[index] for index in reversed(range(self.low))))
         below: Iterable[Line] = chain(new_below, (lines[index] for index in range(self.high, len(lines))))
         if not self.leaving and not any(line_matching.indentation(self.new[index]) for index in run):

@@ -55,9 +55,8 @@ class Renames:
         """
         for other in self._changed_at_creation(path, state):
             recorded = self._store.file(self._worktree, other)
-            if recorded is None or not recorded.base:
-                continue
-            of_head = [run for run in recorded.ownership.runs or () if not run.added_by]
+            runs = recorded.ownership.runs if recorded else None
+            of_head = [run for run in runs or () if not run.added_by]
             removed = [text for run in of_head if run.removed_by for text in run.texts]
             if 2 * len(removed) > sum(run.count for run in of_head):
                 yield from removed
