@@ -70,9 +70,19 @@ def watch(day: Day, act: Act) -> None:
             # change, the actor counts as a writer too, except for lines that the user wrote.
             is_persons_line = change.startswith(f"+{act.machine.name}_")
             is_reset = change in between(day, after.head, before.head)
-            if not makers or "--committed" in act.command or (is_reset and not is_persons_line):
+            is_uncommitted_again = is_reset or _is_from_stash_base(day, act, change)
+            if not makers or "--committed" in act.command or (is_uncommitted_again and not is_persons_line):
                 makers.add(act.actor)
             day.facts.writers[after.root, change] = set(makers)
+
+
+def _is_from_stash_base(day: Day, act: Act, change: str) -> bool:
+    """Return true if a pop adds a line that was not stashed, but is in the commit on which the entry was made.
+
+    A conflict brings such lines along if HEAD lacks that commit. As after a reset, they were committed until now.
+    """
+    popped = act.before.clones[act.machine].stashes[:1] if "stash pop" in act.command else ()
+    return any(change in between(day, act.after.worktrees[act.root].head, f"{stash}^") for stash in popped)
 
 
 def uncommitted(day: Day, worktree: Worktree) -> Marks:
