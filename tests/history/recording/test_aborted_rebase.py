@@ -37,12 +37,14 @@ def test_a_rename_keeps_its_writer_if_a_replayed_commit_adds_the_old_name(here, 
 
 
 @pytest.mark.parametrize("edited", ["total = price(cart, tax)", "show(basket)"])
-def test_a_replaced_line_of_the_replayed_commit_keeps_its_writer(here, edited):
+@pytest.mark.parametrize("committer", ["ana", "ben"])
+def test_a_replaced_line_of_the_replayed_commit_keeps_its_writer(here, edited, committer):
     """A slow rebase is also recorded at its new base, which has neither version of the line."""
     here.by_person(r"printf 'top = 1\nprice = 0\nend = 2\n' >cart.py; git add .; git commit -qm cart")
     here.by_person("git switch -qc up; echo theirs >>a; git commit -qam up; git switch -q -")
-    here.by_person("echo mine >>a; perl -pi -e 's/price = 0/total = price(cart,tax)/' cart.py; git commit -qam one")
-    here.by("ana", rf"printf 'top = 1\n{edited}\n\nend = 2\n' >cart.py")
+    here.by(committer, r"printf 'top = 1\ntotal = price(cart,tax)\nend = 2\nmore = f(3)\n' >cart.py")
+    here.by(committer, "echo mine >>a; git commit -qam one")
+    here.by("ana", rf"printf 'top = 1\n{edited}\n\nend = 2\nmore = f(3)\n' >cart.py")
     before = here.state("cart.py").ownership
     pause = """GIT_SEQUENCE_EDITOR="perl -pi -e 'print qq(break\\n) if 1..1'" """
     for command in (f"{pause} git rebase -qi --autostash up", "git rebase --continue || true", "git rebase --abort"):
