@@ -9,9 +9,11 @@ import sys
 from contextlib import asynccontextmanager, contextmanager
 from pathlib import Path
 
+import psutil
 import pytest
 
 from synapse_git.cli.claims.mcp_advice import reword
+from synapse_git.cli.claims.mcp_transport import MAX_LINE_BYTES
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks, OwnProcess
 from tests.support.box import PROGRAMS, Box
@@ -157,6 +159,38 @@ def connected(box):
         client.ask("initialize", protocolVersion="2025-06-18", capabilities={}, clientInfo=about)
         client.send("notifications/initialized")
         yield client
+
+
+def test_a_line_over_the_limit_is_refused_and_the_server_goes_on(box, repo):
+    """The error has the request's id, whether that comes first or last. An id inside of `params` is not taken."""
+    params = {"id": 3, "text": "x" * MAX_LINE_BYTES, "more": {"a": 1, "id": 4}}
+    requests = [
+        (7, {"jsonrpc": "2.0", "id": 7, "method": "ping", "params": params}),
+        ("last", {"method": "ping", "params": params, "jsonrpc": "2.0", "id": "last"}),
+        (None, {"jsonrpc": "2.0", "method": "ping", "params": params}),
+    ]
+    with connected(box) as client:
+        for request_id, request in requests:
+            print(json.dumps(request), file=client.process.stdin, flush=True)
+            answer = json.loads(client.process.stdout.readline())
+            assert (answer["id"], answer["error"]["code"]) == (request_id, -32600)
+            assert "4 MiB" in answer["error"]["message"]
+        at_the_limit = json.dumps({"jsonrpc": "2.0", "id": 8, "method": "ping"}).ljust(MAX_LINE_BYTES)
+        print(at_the_limit, file=client.process.stdin, flush=True)
+        assert json.loads(client.process.stdout.readline()) == {"jsonrpc": "2.0", "id": 8, "result": {}}
+        assert "as mcp-1" in client.call("claim", paths=["src"])
+
+
+def test_a_huge_line_is_not_kept_in_memory(box, repo):
+    with connected(box) as client:
+        server = psutil.Process(client.process.pid)
+        before = server.memory_info().rss
+        for _ in range(50):
+            client.process.stdin.write("x" * MAX_LINE_BYTES)
+        assert server.memory_info().rss - before < 20 * MAX_LINE_BYTES
+        print(file=client.process.stdin, flush=True)
+        assert "too long" in json.loads(client.process.stdout.readline())["error"]["message"]
+        assert client.ask("ping") == {}
 
 
 def is_free(box, path):
