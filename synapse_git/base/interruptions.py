@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import signal
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
@@ -11,6 +11,18 @@ if TYPE_CHECKING:
     from subprocess import Popen
 
 _SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+
+
+def exit_status(status: int, caught: Collection[int]) -> int:
+    """Return the exit status to report for a command, given the signals that we have ``caught`` while it ran.
+
+    A negative ``status`` means that this signal has killed the command. A shell reports 128 plus its number.
+
+    An interrupted command may exit with 0 although its work is unfinished, as `claude -p` does. Report it as killed
+    by the signal, so that `&& git commit` does not run.
+    """
+    status = status or -min(caught, default=0)
+    return status if status >= 0 else 128 - status
 
 
 @contextmanager

@@ -21,7 +21,7 @@ from websockets.exceptions import ConnectionClosed, WebSocketException
 from websockets.sync.client import connect
 from websockets.sync.connection import Connection
 
-from synapse_git.base import layout, repo_paths, texts
+from synapse_git.base import interruptions, layout, repo_paths, texts
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, IDENTITY_CLOSE_CODE, NAME_OWNED_CLOSE_CODE
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused, UsageError
 from synapse_git.changes.uncommitted import earlier_work
@@ -128,7 +128,7 @@ def run(context: Context, words: tuple[str, ...]) -> int:
 
     While it runs, nobody else can claim, release or commit under that name. The command finds the name in
     SYNAPSE_AGENT and its session token in SYNAPSE_SESSION. Its claims do not expire while it runs. `session run`
-    exits with the same status as the command.
+    exits with the same status as the command, but never with 0 after Ctrl-C.
 
     \b
       synapse-git session run --agent ana -- my-agent --task 7  # only my-agent is ana
@@ -144,17 +144,18 @@ def run(context: Context, words: tuple[str, ...]) -> int:
             _record_earlier_work(context, digest)
         output.flush()
         env = {**env, "SYNAPSE_AGENT": agent, "SYNAPSE_SESSION": opened.secret}
-        try:
-            child = subprocess.Popen(words, env=env, cwd=context.directory if context.directory_option else None)
-        except OSError as error:
-            raise UsageError(f"{words[0]}: {error.strerror}") from error
-        for number in (signal.SIGTERM, signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2):
-            signal.signal(number, lambda received, _: child.send_signal(received))
-        # Do not forward these signals. The terminal sends them to the command as well.
-        for number in (signal.SIGINT, signal.SIGQUIT):
-            signal.signal(number, lambda *_: None)
-        status = child.wait()
-        return status if status >= 0 else 128 - status
+        with interruptions.forwarded() as forwarder:
+            try:
+                child = subprocess.Popen(words, env=env, cwd=context.directory if context.directory_option else None)
+            except OSError as error:
+                raise UsageError(f"{words[0]}: {error.strerror}") from error
+            for number in (signal.SIGUSR1, signal.SIGUSR2):
+                signal.signal(number, lambda received, _: child.send_signal(received))
+            # Do not forward these signals. The terminal sends them to the command as well.
+            for number in (signal.SIGINT, signal.SIGQUIT):
+                if signal.getsignal(number) != signal.SIG_IGN:  # a script's background job ignores them
+                    signal.signal(number, lambda received, _: forwarder.caught.append(received))
+            return interruptions.exit_status(forwarder.wait_for(child), forwarder.caught)
     finally:
         if not inherited_secret:
             earlier_work.forget(env, digest)

@@ -8,15 +8,16 @@ import subprocess
 from contextlib import suppress
 from types import FrameType
 
-from synapse_git.base.interruptions import handled_by
+from synapse_git.base.interruptions import exit_status, handled_by
 from synapse_git.isolation.alone.launch import Launch
 
 _STANDARD_ERROR = 2
-_BY_SIGNAL = 128
 
 
 def run(launch: Launch, *, quiet: bool) -> int:
     """Run the command, and return its exit status as a shell would: 128 + N if signal N killed it.
+
+    If this process gets a signal meanwhile, the status is never 0.
 
     With ``quiet``, the command's output goes to standard error. Call this only from the main thread.
 
@@ -25,8 +26,10 @@ def run(launch: Launch, *, quiet: bool) -> int:
     """
     children: list[subprocess.Popen[bytes]] = []
     signals_before_start: list[int] = []
+    caught: list[int] = []
 
     def forward(number: int, _: FrameType | None) -> None:
+        caught.append(number)
         if not children:
             signals_before_start.append(number)
         # In the foreground, the terminal sends Ctrl-C to the command too. A second SIGINT would cut its clean-up short.
@@ -41,8 +44,7 @@ def run(launch: Launch, *, quiet: bool) -> int:
         children.append(child)
         for number in signals_before_start:
             child.send_signal(number)
-        status = child.wait()
-    return status if status >= 0 else _BY_SIGNAL - status
+        return exit_status(child.wait(), caught)
 
 
 def _is_in_foreground() -> bool:

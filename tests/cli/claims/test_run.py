@@ -126,7 +126,7 @@ def test_an_interrupted_run_keeps_its_checkpoint_and_propagates_sigint(place):
     graceful = "trap 'synapse-git checkpoint --data half; exit 0' TERM; sleep 60 & echo $$; wait"
     with running(place, "-t", "job", "src", first=graceful) as (process, _):
         process.terminate()
-        assert process.wait(30) == 0
+        assert process.wait(30) == 128 + signal.SIGTERM
     with running(place, "-t", "job", "src") as (process, _):
         os.killpg(process.pid, signal.SIGINT)
         assert process.wait(30) == -signal.SIGINT
