@@ -6,9 +6,9 @@ Simply repeating the command might otherwise undo or redo a second turn.
 import pytest
 
 from synapse_git.base.errors import CheckoutError
-from synapse_git.changes.undo.write import recording
 from synapse_git.cli import app
 from synapse_git.cli.undo.undo_call import UndoCall
+from synapse_git.history.recording.recorder import Recorder
 from tests.changes.recorded import Recorded
 from tests.support.box import called
 
@@ -35,6 +35,6 @@ def test_a_failure_after_the_first_write_advises_running_turns(box, monkeypatch)
     def fail(*_):
         raise OSError("disk full")
 
-    monkeypatch.setattr(recording, "record", fail)
+    monkeypatch.setattr(Recorder, "record_undo", fail)
     with pytest.raises(CheckoutError, match=r"disk full\. Files may have changed.*synapse-git turns"):
         repo.undo("ana")

@@ -7,15 +7,18 @@ import pytest
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.undo import planning, undoing
 from synapse_git.changes.undo.request import UndoRequest
-from synapse_git.changes.undo.write import recording
 from synapse_git.history.lines.writers import Cause
+from synapse_git.history.recording.recorder import Recorder
 from synapse_hub.history_services import undo_memory
 from tests.changes.recorded import Recorded
 
 
 @pytest.mark.parametrize(
     ("stage", "words", "content"),
-    [((planning, "plan"), "No file was changed", "new\n"), ((recording, "record"), "Files may have changed", "old\n")],
+    [
+        ((planning, "plan"), "No file was changed", "new\n"),
+        ((Recorder, "record_undo"), "Files may have changed", "old\n"),
+    ],
     ids=["planning", "recording"],
 )
 def test_the_out_of_memory_error_says_whether_files_may_have_changed(box, monkeypatch, stage, words, content):

@@ -19,6 +19,7 @@ from synapse_git.changes.undo.request import (
 from synapse_git.changes.undo.write import recording, uncovering
 from synapse_git.changes.undo.write.preparing import FileWrite, Prepared, failed
 from synapse_git.changes.undo.write.unstaging import Unstaging
+from synapse_git.history.recording import pending_undos
 from synapse_git.history.recording.recorder import CauseOf, Recorder
 from synapse_git.history.storage.replacing import PathSnapshot, Replacer
 
@@ -47,13 +48,13 @@ def carry_out(recorder: Recorder, work: Work, plan: Plan, prepared: Prepared, ca
     """
     choice, request = plan.choice, plan.choice.request
     undo_id = os.urandom(4).hex()
-    copies, targets, causes, steps_with_owners = {}, {}, {}, {}
+    targets, announced, steps_with_owners = {}, {}, {}
     for write in prepared.writes:
         step, path = write.step, write.step.path
-        copies[path], targets[path] = write.copy, write.target
-        causes[path] = recording.cause_for(step, request, undo_id, choice.since)
+        targets[path] = write.target
+        announced[path] = recording.describe(write, choice, undo_id)
         steps_with_owners[path] = recording.with_exact_owners(
-            work, step, prepared.files.get(path), request, causes[path]
+            work, step, prepared.files.get(path), request, announced[path].cause
         )
     # Undoing a change to .gitignore may expose ignored files, so list them before anything is written.
     were_ignored = uncovering.at_risk(work, targets)
@@ -63,8 +64,9 @@ def carry_out(recorder: Recorder, work: Work, plan: Plan, prepared: Prepared, ca
     steps_to_unstage = [write.step for write in prepared.writes if write.step.path not in plan.with_markers]
     unstaging.begin(steps_to_unstage, targets, plan.trails)
     failures: list[KeptChange] = []
+    pending_undos.announce(work.store, work.worktree, [*announced.values()])
     written = _write(work, prepared.writes, request.kept_directories, failures)
-    recording.record(recorder, request, written, copies, causes, cause_of, choice.turn_numbers)
+    recorder.record_undo([announced[step.path] for step in written], cause_of)
     rename_targets = {step.moves_to for step in written if step.state}
     for step in (*written, *prepared.relabels):
         # A step has no `state` if its file equalled HEAD's version. A rename brings the other path's changes with it.
