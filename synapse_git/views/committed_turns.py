@@ -13,6 +13,7 @@ from synapse_git.changes.turns.file_versions import FileVersions, VersionRef
 from synapse_git.changes.turns.review import TurnSummary
 from synapse_git.changes.uncommitted.checkout_work import Blob, Work
 from synapse_git.history.lines import line_matching
+from synapse_git.history.storage.subagent_runs import TurnTimes
 from synapse_git.repo import refs
 from synapse_git.repo.git_objects import TreeEntry
 
@@ -94,7 +95,7 @@ class CommittedTurns:
         """Return, by path, the version that HEAD had when the turn first changed the file."""
         turn = summary.turn
         bases: dict[str, Blob | None] = {}
-        for stored in self._work.store.entries_naming(turn.agent, turn.start, turn.end):
+        for stored in TurnTimes(self._work.store, turn.agent).entries(turn.start, turn.end):
             is_here = stored.worktree == self._work.worktree
             if is_here and stored.path not in bases and stored.entry.at_head is not None:
                 # `at_head` is "MODE BLOB", and has no blob if HEAD lacked the file.

@@ -29,6 +29,7 @@ from synapse_git.history.storage import turns
 from synapse_git.history.storage.file_owners import Owned, Ownership
 from synapse_git.history.storage.records import Entry, FileState
 from synapse_git.history.storage.store import Stored
+from synapse_git.history.storage.subagent_runs import TurnTimes
 
 _PREFIX = "turn "
 # The writer for the agent's lines that none of its recorded turns has written, such as lines that it has adopted.
@@ -71,6 +72,7 @@ class TurnWork(Work):
         self.agent = agent
         self.numbers = numbers
         self._turns = turns.of(work.store, agent)
+        self._times = TurnTimes(work.store, agent)
         self._versions = FileVersions(work.store, work.tree)
         self._known: dict[tuple[str, str, str], Ownership] = {}
 
@@ -250,8 +252,9 @@ class TurnWork(Work):
         is_own_rewind = stored.entry.reason == REWIND and stored.entry.writer.may_be(self.agent)
         if not (is_own_rewind or review.is_by(self.agent, stored.entry)):
             return stored.entry.author
+        at = self._times.of(stored.entry)
         for turn in self._turns:
-            if turn.start <= stored.entry.at < turn.end:
+            if turn.start <= at < turn.end:
                 return self._of_turn(turn.number)
         return _NO_TURN
 

@@ -18,6 +18,7 @@ from synapse_git.changes.turns import review
 from synapse_git.changes.undo_stack.turn_states import TurnState, TurnStates
 from synapse_git.history.storage import turns
 from synapse_git.history.storage.store import Store
+from synapse_git.history.storage.subagent_runs import TurnTimes
 from synapse_git.history.storage.turns import Turn
 
 
@@ -68,7 +69,7 @@ def newest_undoable(
             return NextTurn(turn, skipped, StopReason.EARLIER_SESSION)
         elif state is not TurnState.CHANGES:
             return NextTurn(turn, skipped, StopReason.NO_EDITS)
-        elif _is_running(turn, env):
+        elif _is_running(store, turn, env):
             return NextTurn(turn, skipped, StopReason.RUNNING)
         elif turn.is_undo:
             return NextTurn(turn, skipped, StopReason.MODELS_UNDO)
@@ -138,10 +139,12 @@ def _is_from_earlier_session(
     return not is_newest_agent and KnownActors(env).ended_before(turn.agent, _start_of_last_session(candidates))
 
 
-def _is_running(turn: Turn, env: Mapping[str, str]) -> bool:
-    # A turn ends only when the agent's next turn begins, so the newest recorded turn has no end.
-    if turn.end != math.inf or agent_states.read(env).of(turn.agent).state != "working":
+def _is_running(store: Store, turn: Turn, env: Mapping[str, str]) -> bool:
+    if agent_states.read(env).of(turn.agent).state != "working":
         return False
+    # A turn ends only when the agent's next turn begins, so the newest recorded turn has no end.
+    if turn.end != math.inf:
+        return TurnTimes(store, turn.agent).has_running_subagent(turn)
     # The agent is working, but perhaps on a later prompt that has not written anything in this repository.
     task = agent_tasks.of(env, turn.agent)
     return task is not None and task.turn_start <= turn.start

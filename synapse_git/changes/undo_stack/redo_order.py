@@ -17,6 +17,7 @@ from synapse_git.history.recovery import lost_lines
 from synapse_git.history.storage import turns
 from synapse_git.history.storage.records import REDO_CALL, UNDO_CALL
 from synapse_git.history.storage.store import Stored
+from synapse_git.history.storage.subagent_runs import TurnTimes
 from synapse_git.history.storage.turns import Turn
 
 
@@ -71,7 +72,8 @@ def _turns_behind(work: Work, change: Stored) -> list[Turn]:
                 redone.update(stored.entry.undone_turns)
     found = []
     for turn in turns.latest(work.store)[0]:
-        has_made_it = turn.start <= entry.at < turn.end and review.is_by(turn.agent, entry)
+        is_by_agent = review.is_by(turn.agent, entry)
+        has_made_it = is_by_agent and turn.start <= TurnTimes(work.store, turn.agent).of(entry) < turn.end
         if has_made_it or (turn.agent, turn.number) in redone:
             found.append(turn)
     return found

@@ -31,7 +31,7 @@ from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import call_id
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.dialects import DIALECTS
-from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
+from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment, TaskKind
 from synapse_hub.guard.line_authors import sync_points, triggers
 from synapse_hub.guard.line_authors.agent_turns import AgentTurns
 from synapse_hub.guard.line_authors.succession import Succession
@@ -117,6 +117,10 @@ class SessionEvents:
             if new_sessions_checkout:
                 with suppress(CheckoutError):
                     self._succession.begin(agent, event, new_sessions_checkout)
+        # A background subagent may call its first tool only after the next prompt, so note it at the end of its turn.
+        for task in event.left_running or ():
+            if task.kind is TaskKind.SUBAGENT and event.moment is Moment.TURN_END:
+                self._turns.subagent_works(self._name(event._replace(subagent=task.id), hook, home))
         return Author(agent, person=False)
 
     def _prepare_start(self, event: AgentEvent, hook: HookCall, home: Checkout | None, *, is_named: bool) -> None:
@@ -145,6 +149,7 @@ class SessionEvents:
         agent = self._name(event, hook, None)
         # After a tool that only reads, no other hook shows that the user has answered the agent's question.
         self._questions.goes_on(agent)
+        self._turns.subagent_works(agent)
         return agent
 
     def follow(self, run: HookRun) -> None:

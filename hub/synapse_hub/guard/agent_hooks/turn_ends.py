@@ -85,6 +85,7 @@ class TurnEnds:
             # If the user has chosen the session's name, its subagents share that name, and are not tracked separately.
             return
         self._notice_interrupt(agent)
+        self._turns.subagent_works(agent)
         if not event.subagent:
             session_processes.note_work(self._sessions, agent, event.process, calls_tool=event.moment is Moment.BEFORE)
         transcript, session = transcripts.of(event), self._working.get(session_of(agent))
@@ -133,6 +134,7 @@ class TurnEnds:
     def end_subagents_turn(self, run: HookRun) -> None:
         """End a subagent's turn. A teammate then waits for its next message. Any other subagent has finished."""
         self._close_turn(run)
+        self._turns.subagent_stopped(run.agent)
         if run.event.is_teammate:
             self._working.pop(run.agent, None)
             self._set_subagent_state(run.agent, working=False)
@@ -174,6 +176,8 @@ class TurnEnds:
             # The agent has resumed work since it was stopped.
             return
         self._working.pop(agent, None)
+        for subagent in self._in_foreground(agent) if agent == session_of(agent) else [agent]:
+            self._turns.subagent_stopped(subagent)
         if agent == session_of(agent):
             self._turns.stopped(agent, home, if_begun_before=at, error=error)
             self._finish(self._in_foreground(agent), home)

@@ -8,11 +8,13 @@ prompts, so the start of a turn sometimes has to be inferred.
 from __future__ import annotations
 
 import math
+import os
 import time
 from collections.abc import Callable, Mapping
 
 from synapse_git.agents import agent_names, agent_tasks, background_waits, prompt_keys
 from synapse_git.agents.agent_tasks import AgentTask
+from synapse_git.history.storage import subagent_runs
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.dialects import DIALECTS
@@ -79,6 +81,18 @@ class AgentTurns:
     def ran_tool(self, agent: str) -> None:
         """Note the end of a tool call by the agent or a subagent. The call may have written in another repository."""
         self._records.follow_writes(agent)
+
+    def subagent_works(self, name: str) -> None:
+        """Note that the subagent ``name`` is working. If it has just begun, its changes belong to the latest turn."""
+        # If the user has chosen the session's name, its subagents share that name, and cannot be told apart.
+        session = agent_names.session_of(name)
+        if name != session and (task := agent_tasks.of(self._env, session)):
+            self._records.in_each(task.histories, lambda store: subagent_runs.begin(store, name))
+
+    def subagent_stopped(self, name: str) -> None:
+        """Note that the subagent has stopped. If a later turn resumes it, its further changes belong to that turn."""
+        names = [os.path.basename(history.store.folder) for history in self._histories.running()]
+        self._records.in_each(names, lambda store: subagent_runs.finish(store, name))
 
     def answered(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
         """End the turn, because the agent has given its final answer."""

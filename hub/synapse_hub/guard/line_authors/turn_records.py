@@ -145,7 +145,7 @@ class TurnRecords:
                 # earlier turn.
                 turn_ends.finish(store, agent, at)
 
-        self._in_each(set(task.histories) - {home_name}, finish_elsewhere)
+        self.in_each(set(task.histories) - {home_name}, finish_elsewhere)
 
     def withdraw(self, agent: str) -> None:
         """Delete the latest turn. The turn before it becomes the latest again, and includes anything written since."""
@@ -162,19 +162,19 @@ class TurnRecords:
             if last and last.session == self._session_id_of(agent):
                 earlier.append(last)
 
-        self._in_each(self._task(agent).histories, delete)
+        self.in_each(self._task(agent).histories, delete)
         previous = max(earlier, key=lambda turn: turn.start, default=turns.Turn(agent, 0, 0.0))
         self._prompts[agent] = TurnPrompt(previous.prompt, previous.is_undo)
         agent_tasks.put(self._env, agent, self._task(agent)._replace(turn_start=previous.start))
 
     def resume(self, agent: str) -> None:
         """Clear the error of the latest turn in each history, because the work continues without a new prompt."""
-        self._in_each(self._task(agent).histories, lambda store: turn_ends.resume(store, agent))
+        self.in_each(self._task(agent).histories, lambda store: turn_ends.resume(store, agent))
 
     def answer(self, agent: str, session: str) -> None:
         """Mark the finished turns as no longer needing the user's attention, because the next prompt has arrived."""
         self.follow_writes(agent, with_commits=True)  # a background job may have written since
-        self._in_each(self._task(agent).histories, lambda store: turn_ends.answer(store, agent, session))
+        self.in_each(self._task(agent).histories, lambda store: turn_ends.answer(store, agent, session))
 
     def _task(self, agent: str) -> AgentTask:
         return agent_tasks.of(self._env, agent) or AgentTask()
@@ -193,7 +193,7 @@ class TurnRecords:
         turn_ends.begin(store, agent)
         # The turn spans several repositories. Tell each history about the others.
         if len(task.histories) > 1:
-            self._in_each(task.histories, lambda other: turns.link(other, agent, task.histories))
+            self.in_each(task.histories, lambda other: turns.link(other, agent, task.histories))
 
     def _record_failed_tick(self, agent: str, home: Checkout) -> None:
         """Record a failed tick as a turn, so that `status` shows its error.
@@ -214,7 +214,7 @@ class TurnRecords:
                 agent_tasks.put(self._env, agent, task)
         return task
 
-    def _in_each(self, names: Iterable[str], update: Callable[[Store], None]) -> None:
+    def in_each(self, names: Iterable[str], update: Callable[[Store], None]) -> None:
         """Call ``update`` for each of the named histories, including those that are no longer running."""
         running = {history.store.folder: history.store for history in self._histories.running()}
         for name in names:

@@ -22,8 +22,9 @@ from synapse_git.changes.undo.choose.adopted_entries import AdoptedEntries
 from synapse_git.changes.undo.request import KeptChange, UndoRequest
 from synapse_git.history.lines.writers import NOBODY, PERSON, YOU, Writer, Writers
 from synapse_git.history.storage import turns
-from synapse_git.history.storage.records import EntryKind
+from synapse_git.history.storage.records import Entry, EntryKind
 from synapse_git.history.storage.store import Stored
+from synapse_git.history.storage.subagent_runs import TurnTimes
 from synapse_git.history.storage.turns import Turn
 
 # In a replay, the writer of an earlier undo. It has no agents, so it counts as the user.
@@ -51,6 +52,7 @@ class ChosenTurns:
         self._request = request
         self._all_turns = turns.of(work.store, request.writer)
         self._turn_by_writer = {_as_writer(turn.number): turn for turn in self._all_turns}
+        self._times = TurnTimes(work.store, request.writer)
         self._adopted = AdoptedEntries(work, request.writer)
         self.agent = request.writer
         self.turns = self._named_turns()
@@ -58,8 +60,8 @@ class ChosenTurns:
         self.start, self.end = self.turns[0].start, self.turns[-1].end
         self.is_inherited = self._all_turns[-1].session != self.turns[0].session
         self.by_turn = TurnWork(work, request.writer, ())
-        in_span = work.store.entries_naming(self.agent, self.start, self.end)
-        self.entries = [stored for stored in in_span if self.turn_at(stored.entry.at) in self.writers]
+        in_span = self._times.entries(self.start, self.end)
+        self.entries = [stored for stored in in_span if self.turn_of(stored.entry) in self.writers]
         self._repairs = _repairs(self.agent, self.entries)
         self._included: set[int] = set()
         own = list(filter(self._is_by_agent, self.entries))
@@ -81,7 +83,7 @@ class ChosenTurns:
         if entry.kind is EntryKind.UNDO:
             return UNDO
         if self._is_by_agent(stored):
-            return self.turn_at(entry.at) or entry.writer
+            return self.turn_of(entry) or entry.writer
         # The agent made this change, but it does not count for a turn. Somebody has adopted it, or the request spares
         # it.
         if turn_review.is_by(self.agent, entry):
@@ -150,8 +152,9 @@ class ChosenTurns:
             return [turn for turn in self._all_turns if turn.number >= first.number]
         return [first]
 
-    def turn_at(self, at: float) -> Writer | None:
-        """Return the writer for the turn that was running at the Unix time ``at``, or None between turns."""
+    def turn_of(self, entry: Entry) -> Writer | None:
+        """Return the writer for the turn to which the change belongs, or None if it was made between turns."""
+        at = self._times.of(entry)
         begun = bisect_right(self._all_turns, at, key=lambda turn: turn.start)
         if begun and at < self._all_turns[begun - 1].end:
             return _as_writer(self._all_turns[begun - 1].number)

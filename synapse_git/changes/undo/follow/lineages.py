@@ -377,7 +377,7 @@ class Lineages:
         if deletion.entry.call or creation.entry.call:
             is_same_moment = creation.entry.call == deletion.entry.call
         else:
-            is_same_turn = self._turns.turn_at(creation.entry.at) == self._turns.turn_at(deletion.entry.at)
+            is_same_turn = self._turns.turn_of(creation.entry) == self._turns.turn_of(deletion.entry)
             is_near = abs(creation.entry.at - deletion.entry.at) <= _SAME_RENAME_S
             is_same_moment = is_near and (is_same_turn or not deletion.entry.writer.agents)
         return (is_same_moment or spans_calls) and creation.path != deletion.path
