@@ -278,9 +278,7 @@ def _error(answer: str) -> Error:
         problem = json.loads(answer)
         detail, reason = problem["detail"], problem.get("reason") or ""
     except (ValueError, KeyError, TypeError):
-        return Error(f"{_find_program()} gave no answer. It must be release 0.11.0 or later: upgrade or reinstall it")
-    if "there is no command 'run'" in detail:
-        return Error(f"{_find_program()} is too old. Upgrade it to 0.11.0 or later, in the way that you installed it")
+        return Error(f"{_find_program()} gave no answer. Upgrade or reinstall it")
     # For these reasons, leave out the program's `fix`, which is advice for the command line.
     if reason in _ERRORS:
         return _ERRORS[reason](detail, reason)

@@ -136,7 +136,7 @@ class Unread:
 
     def write(self, comments: Sequence[Comment]) -> None:
         if comments:
-            # Release 0.5 drops all comments if one has an unknown key, so the ranges are stored beside them.
+            # The file has the last line of each range in a separate list.
             stored = [comment._asdict() for comment in comments]
             last_lines = [fields.pop("last_line") for fields in stored]
             FORMAT.write(self._path, {"comments": stored, "last_lines": last_lines})

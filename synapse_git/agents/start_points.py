@@ -40,7 +40,7 @@ class StartPoint(NamedTuple):
 
         Repeating the same ``git commit`` or ``git switch -c`` would then fail.
         """
-        # The git dir is missing if an earlier release has stored the record, or if the call has no checkout.
+        # The git dir is missing if the call has no checkout.
         if not self.git_dir:
             return self.was_taken_back()
         return self != _read(self.common_dir, self.git_dir, lists_refs=bool(self.ref_names))

@@ -28,7 +28,7 @@ FOLDER = "synapse"
 HUB = "hub"
 """The name of the record that says which hub grants the repository's claims."""
 LATER_HUBS = "later-hubs"
-"""The record of further hubs, added where the first is not visible, as in a container. Ignored before release 0.6.0."""
+"""The record of further hubs, added where the first is not visible, as in a container."""
 
 _LATER_FORMAT = "1"
 _MOST_SIDES = 8

@@ -8,7 +8,6 @@ checkout. `evidence` then makes the journal's records of the foreign edits. This
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any
 
 import msgspec
 
@@ -50,14 +49,12 @@ class EditFinding(msgspec.Struct, frozen=True):
 
     Attributes:
         agent: the author, who is the claim's holder, another agent, or `UNKNOWN`.
-        sure: no later report can change the attribution.
         may_be_own: the author may be the holder, whose edits are not announced because it has no hooks.
     """
 
     seen: SeenChange
     claim: Claim
     agent: str
-    sure: bool
     may_be_own: bool = False
 
     @property
@@ -65,25 +62,12 @@ class EditFinding(msgspec.Struct, frozen=True):
         """Whether the writer is unknown, or somebody other than the claim's holder."""
         return self.agent != self.claim.owner
 
-    def document(self) -> dict[str, Any]:
-        """Format the finding for a JSON response."""
-        return {
-            "path": to_wire(self.seen.path),
-            "owner": self.claim.owner,
-            "task_id": self.claim.key[1],
-            "namespace": self.claim.key[0],
-            "agent": self.agent,
-            "restored": self.seen.restored,
-            "sure": self.sure,
-        }
-
 
 class JudgedCheckout(msgspec.Struct, frozen=True):
     """What is known about the checkout in which the changes happened.
 
     Attributes:
         present: the agents that work or hold claims in the checkout.
-        settled: enough time has passed for the author of a change to have reported it.
         clock_ahead: how many seconds the wall clock is ahead of the clock that leases use.
         person: the user's name.
         edits_unannounced: returns true for a holder that works on this machine and has no hooks.
@@ -93,7 +77,6 @@ class JudgedCheckout(msgspec.Struct, frozen=True):
     worktree: str
     present: frozenset[str]
     activity: CheckoutActivity
-    settled: bool
     clock_ahead: float
     person: str = ""
     edits_unannounced: Callable[[str], bool] = lambda _: False
@@ -141,17 +124,14 @@ def _attribute_change(checkout: JudgedCheckout, seen: SeenChange, claim: Claim) 
     suspects = seen.agents or checkout.activity.announcers(seen.path, seen.at)
     # The change is the holder's if the holder, its parent or its subagent may have made it, or nobody else works here.
     if any(agent_names.related(agent, claim.owner) for agent in suspects) or checkout.present == {claim.owner}:
-        return EditFinding(seen, claim, claim.owner, sure=True)
+        return EditFinding(seen, claim, claim.owner)
     # The user holds the claim, and nobody announced the edit. If all other agents here have hooks, they would have
     # announced it, so the user made it.
     if claim.owner == checkout.person and not suspects and all(map(_has_hooks, checkout.present - {claim.owner})):
-        return EditFinding(seen, claim, claim.owner, sure=True)
+        return EditFinding(seen, claim, claim.owner)
     agent = min(suspects) if len(suspects) == 1 else UNKNOWN
-    # A pre-commit hook may put a file back to HEAD's version, and bring the changes back moments later. So a restored
-    # file is not reported until some time has passed.
-    sure = checkout.settled or (agent != UNKNOWN and not seen.restored)
     may_be_own = not suspects and not seen.restored and checkout.edits_unannounced(claim.owner)
-    return EditFinding(seen, claim, agent, sure, may_be_own)
+    return EditFinding(seen, claim, agent, may_be_own)
 
 
 def _has_hooks(agent: str) -> bool:
@@ -160,13 +140,10 @@ def _has_hooks(agent: str) -> bool:
 
 
 def evidence(place: JudgedCheckout, findings: Iterable[EditFinding]) -> list[RecordEvent]:
-    """Return the commands that record the foreign edits among ``findings``, one for each author and holder.
-
-    Findings that are not yet ``sure`` are left out.
-    """
+    """Return the commands that record the foreign edits among ``findings``, one for each author and holder."""
     groups: dict[tuple[str, str, bool], list[EditFinding]] = {}
     for finding in findings:
-        if finding.foreign and finding.sure:
+        if finding.foreign:
             groups.setdefault((finding.agent, finding.claim.owner, finding.may_be_own), []).append(finding)
     return [
         RecordEvent(

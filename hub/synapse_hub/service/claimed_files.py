@@ -21,12 +21,10 @@ from synapse_hub.service.services import Services
 _MAX_AHEAD_OF_FEED = 1000
 
 
-async def judge(
-    services: Services, namespace: str, worktree: str, changes: Sequence[SeenChange], *, settled: bool = True
-) -> list[EditFinding]:
+async def judge(services: Services, namespace: str, worktree: str, changes: Sequence[SeenChange]) -> list[EditFinding]:
     """Record and return the ``changes`` that violate a claim.
 
-    ``settled`` is true if agents' hooks have had time to report which of the changes they made.
+    Call this only once agents' hooks have had time to report which of the changes they made.
     """
     state, now, wall_now = services.hub.state, services.hub.now(), time.time()
     tree = tree_key(namespace, worktree)
@@ -38,7 +36,6 @@ async def judge(
         worktree,
         present,
         activity,
-        settled,
         clock_ahead=wall_now - now,
         person=agent_names.person(),
         edits_unannounced=partial(_edits_unannounced, services),
@@ -61,7 +58,7 @@ async def judge(
         # Another machine may have claimed a file so recently that the feed has not reported it yet. Remember the change
         # for `judge_late_claims`.
         for seen in changes:
-            if settled and not cache.of_others(namespace, worktree, seen.path, now):
+            if not cache.of_others(namespace, worktree, seen.path, now):
                 services.checkouts.ahead_of_feed[namespace, worktree, seen.path] = seen
         trim(services.checkouts.ahead_of_feed, _MAX_AHEAD_OF_FEED)
     foreign = [finding for finding in findings if finding.foreign]

@@ -1,1 +1,1 @@
-"""The commands ``log`` and ``watch``, which print recent activity."""
+"""The command ``log``, which prints recent activity."""

@@ -35,8 +35,8 @@ def _base_of_last_landing(here: Checkout, branch: Branch) -> str:
 
     The result is also '' if no base was chosen, or if the branch's reflog does not have the commit that was landed.
 
-    This is the fallback if the configuration has no base. That happens for a detached worktree, in a sandbox that
-    protects the configuration, and after a push by release 0.5.0.
+    This is the fallback if the configuration has no base. That happens for a detached worktree, and in a sandbox that
+    protects the configuration.
     """
     for result in reversed(results.read(here.common_dir)):
         if result.branch == branch.name and result.by_pr and result.into:

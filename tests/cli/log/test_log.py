@@ -7,7 +7,7 @@ import os
 import pty
 import subprocess
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -71,9 +71,9 @@ def test_a_terminal_gets_the_newest_screenful(busy: Box) -> None:
 
 
 @contextmanager
-def followed(box: Box, *words: str, verb: Sequence[str] = ("log", "--follow")) -> Iterator[subprocess.Popen[str]]:
+def followed(box: Box, *words: str) -> Iterator[subprocess.Popen[str]]:
     """Run ``log --follow --json`` during the block, for 30 seconds at most."""
-    argv = [str(PROGRAMS / "synapse-git"), *verb, "--json", *words]
+    argv = [str(PROGRAMS / "synapse-git"), "log", "--follow", "--json", *words]
     with subprocess.Popen(
         argv, cwd=box.cwd, env=box.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
     ) as process:
@@ -105,13 +105,6 @@ def test_follow_with_limit_starts_at_the_newest_event(busy: Box) -> None:
         assert json.loads(process.stdout.readline())["id"].endswith(f":{present}")
         busy.done("synapse-git", "release", "-t", "login", agent="ana")
         assert until_release(process)[0] == present + 1
-
-
-def test_watch_is_an_alias_that_follows_new_events(busy: Box) -> None:
-    with followed(busy, verb=["watch"]) as process:
-        assert process.stdout
-        threading.Timer(1.0, lambda: busy.done("synapse-git", "claim", "-t", "late", "late", agent="ana")).start()
-        assert json.loads(process.stdout.readline())["claim"]["task_id"] == "late"
 
 
 @pytest.mark.parametrize("way", ["stop", "kill"])

@@ -221,7 +221,7 @@ def test_inv_ck_2_requests_signed_before_a_restart_are_refused(box: Box, partner
 
 
 def test_inv_mh_3_a_peer_cannot_use_routes_for_local_clients(partner: Partner) -> None:
-    assert partner.send(partner.signed("1", target="/v2/watched")) == "NOT_AUTHORISED"
+    assert partner.send(partner.signed("1", target="/v2/worktrees")) == "NOT_AUTHORISED"
     assert partner.send(partner.signed("2", target="/v2/worktrees")) == "NOT_AUTHORISED"
 
 

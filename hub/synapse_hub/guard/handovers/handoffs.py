@@ -139,7 +139,7 @@ class Handoffs:
     def catch_up(self) -> None:
         """Pass the lines of earlier handoffs that moved only the claim. Call this when the hub starts.
 
-        Such handoffs were made by release 0.10.0, or by a hub that was killed midway.
+        A hub that is killed midway leaves such a handoff.
         """
         now = self._services.hub.now()
         for claim in self._services.claims.state().claims.values():

@@ -41,7 +41,7 @@ class _SweptFile(msgspec.Struct):
 
 
 class _Refusal(msgspec.Struct):
-    """A commit by ``agent`` that was refused because of ``paths``. Only releases before 0.12.0 use ``question``."""
+    """A commit by ``agent`` that was refused because of ``paths``. ``question`` is stored, but not used."""
 
     agent: str
     question: str
