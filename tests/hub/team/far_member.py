@@ -7,16 +7,11 @@ from tests.hub.team.proxy import Proxy
 
 
 @contextmanager
-def far_pair(box, root, installations=None):
-    """Yield the owner a, the member b, and the proxy between them.
-
-    ``installations`` maps a host's name to an earlier release that this host runs.
-    """
+def far_pair(box, root):
+    """Yield the owner a, the member b, and the proxy between them."""
     upstream = origin(box)
     with Host(root, "a") as owner, Host(root, "b") as member:
         for host in (owner, member):
-            if installations and host.name in installations:
-                installations[host.name].activate(host)
             host.clone(upstream)
         url, token = start_team(owner, "--edits", "warn")
         with Proxy(int(url.rpartition(":")[2])) as link:
