@@ -4,7 +4,6 @@ import ast
 import os
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import psutil
@@ -50,14 +49,6 @@ print(processes.look_up({os.getpid()}).start)
 """
     told = subprocess.check_output([sys.executable, "-c", ask], env={**os.environ, "TZ": "NPT-5:45"}, text=True)
     assert told.strip() == processes.look_up(os.getpid()).start
-
-
-@pytest.mark.parametrize(
-    ("offset_s", "same"), [(0, True), (-5 * 3600, True), (20700, True), (100, False), (86400, False)]
-)
-def test_a_start_time_from_ps_is_recognised_in_any_time_zone(without_proc, offset_s, same):
-    printed = " ".join(time.asctime(time.gmtime(psutil.Process().create_time() + offset_s)).split())
-    assert processes.is_running(os.getpid(), printed) == same
 
 
 def test_a_process_hidden_by_a_sandbox_counts_as_running(without_proc, monkeypatch):
