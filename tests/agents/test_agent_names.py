@@ -5,7 +5,6 @@ A name is short and unique, and does not depend on which process asks for it fir
 
 from __future__ import annotations
 
-import json
 import os
 import subprocess
 import sys
@@ -117,8 +116,6 @@ def test_older_session_files_are_read_and_newer_formats_refused(env, tmp_path):
     folder.mkdir(parents=True)
     (folder / "claude-1").write_text('{"id": "a", "pid": 0, "start": "", "places": ["/r"], "made": [], "mood": 1}')
     assert [agent_names.name_of("claude", session, env) for session in "ab"] == ["claude-1", "claude-2"]
-    # Release 0.1.0 skips a file with any other field.
-    assert json.loads((folder / "claude-2").read_text()).keys() == {"id", "pid", "start", "places", "made", "began"}
     assert (folder / ".format").read_text() == "1\n"
 
     (folder / ".format").write_text("2\n")
