@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import sys
-import unicodedata
 from collections.abc import Mapping, Sequence
 
 GAP = "  "
@@ -24,8 +23,9 @@ def output_width() -> int:
 def width_of(text: str) -> int:
     if text.isascii():
         return len(text)
-    visible = (letter for letter in text if not unicodedata.combining(letter))
-    return sum(2 if unicodedata.east_asian_width(letter) in "WF" else 1 for letter in visible)
+    from rich.cells import cell_len  # slow to load
+
+    return cell_len(text)
 
 
 def cut(text: str, width: int, *, keep_end: bool = False) -> str:
@@ -35,9 +35,16 @@ def cut(text: str, width: int, *, keep_end: bool = False) -> str:
     """
     if width_of(text) <= width:
         return text
-    kept = text[-width:] if keep_end else text[:width]
-    while kept and width_of(kept) >= width:
-        kept = kept[1:] if keep_end else kept[:-1]
+    from rich.cells import split_graphemes
+
+    # Cut only between graphemes, so that an accent stays on its letter and a joined emoji stays whole.
+    graphemes, _ = split_graphemes(text)
+    kept, room = "", width - 1
+    for start, end, cells in reversed(graphemes) if keep_end else graphemes:
+        room -= cells
+        if room < 0:
+            break
+        kept = text[start:] if keep_end else text[:end]
     return f"…{kept}" if keep_end else f"{kept.rstrip()}…"
 
 
