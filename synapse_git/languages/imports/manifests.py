@@ -11,21 +11,20 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
+from synapse_git.languages import documents
+
 # The next two patterns also match JSON strings, as group 1. Substituting group 1 keeps a `//` or comma inside a string.
 _STRING = r'("(?:\\.|[^"\\\n])*+"?)'
 _COMMENT = re.compile(_STRING + r"|//[^\n]*|/\*.*?(?:\*/|\Z)", re.DOTALL)
 _TRAILING_COMMA = re.compile(_STRING + r"|,(?=\s*[\]}])")
-_PNPM_PACKAGES = re.compile(r"""^["']?packages["']? *:(.*(?:\n(?![\w"']).*)*)""", re.MULTILINE)
-_YAML_ENTRY = re.compile(r"""#.*|-\s|"([^"]*)"|'([^']*)'|([^\s,\[\]]+)""")
 _GO_MODULE = re.compile(r'^[ \t]*module[\s(]+"?([^\s"]+)', re.MULTILINE)
 _GO_REPLACEMENT = re.compile(r"^[ \t]*(?:replace\s+)?(\S+)(?: +v\S+)? +=> +(\.\S*)", re.MULTILINE)
-_CRATE_NAME = re.compile(r'^\[(?:package|lib)\].*\n(?:(?!\[).*\n)*?name\s*=\s*"([\w-]+)"', re.MULTILINE)
 _NAMING_FILE = re.compile(r"package\.json|go\.mod|[tj]sconfig.*\.json")
 
 
 def load_json(content: bytes) -> Mapping[str, Any]:
     """Parse a JSON object that may have a BOM, comments and trailing commas. Return {} for anything else."""
-    text = _TRAILING_COMMA.sub(r"\1", _COMMENT.sub(r"\1", _decode(content)))
+    text = _TRAILING_COMMA.sub(r"\1", _COMMENT.sub(r"\1", documents.decode(content)))
     try:
         return table(json.loads(text))
     except (ValueError, RecursionError):
@@ -91,24 +90,30 @@ def exports(package: Mapping[str, Any]) -> Mapping[str, Any]:
 
 def pnpm_packages(content: bytes) -> list[str]:
     """Return the package globs in a pnpm-workspace.yaml."""
-    section = _PNPM_PACKAGES.search(_decode(content))
-    if section is None:
+    try:
+        return [*strings(documents.load_yaml(content).get("packages"))]
+    except ValueError:
         return []
-    return ["".join(groups) for groups in _YAML_ENTRY.findall(section[1]) if any(groups)]
 
 
 def go_module(content: bytes) -> str:
-    found = _GO_MODULE.search(_decode(content))
+    found = _GO_MODULE.search(documents.decode(content))
     return found[1] if found else ""
 
 
 def go_replacements(content: bytes) -> dict[str, str]:
     """Map each module that a go.mod replaces with a relative directory to that directory."""
-    return dict(_GO_REPLACEMENT.findall(_decode(content)))
+    return dict(_GO_REPLACEMENT.findall(documents.decode(content)))
 
 
 def crate_names(content: bytes) -> set[str]:
-    return {name.replace("-", "_") for name in _CRATE_NAME.findall(_decode(content))}
+    """Return the names of the package and the library in a Cargo.toml, as Rust code spells them."""
+    try:
+        document = documents.load_toml(content)
+    except ValueError:
+        return set()
+    names = [table(document.get(section)).get("name") for section in ("package", "lib")]
+    return {name.replace("-", "_") for name in strings(names)}
 
 
 def names_modules(path: str) -> bool:
@@ -135,7 +140,3 @@ def specifiers(path: str, content: bytes) -> set[str]:
     for name in strings(document.get("name")):
         found.update(name + subpath[1:] for subpath in exports(document) or (".", "./*"))
     return found
-
-
-def _decode(content: bytes) -> str:
-    return content.decode("utf-8-sig", "replace")
