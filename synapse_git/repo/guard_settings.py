@@ -243,7 +243,8 @@ def read_content(raw: bytes, path: str) -> TrackedFile:
 
 
 def _unreadable(path: str, error: Exception) -> TrackedFile:
-    return TrackedFile({}, [f"{path} cannot be read: {error}. Fix the file"], [])
+    fix = "Save it as UTF-8" if isinstance(error, UnicodeError) else "Fix the file"
+    return TrackedFile({}, [f"{path} cannot be read: {error}. {fix}"], [])
 
 
 def _interpret(document: Mapping[str, object], path: str) -> TrackedFile:
@@ -389,5 +390,4 @@ def _parse(raw: bytes) -> dict[str, object]:
 
     if len(raw) > MAX_FILE_BYTES:
         raise ValueError(f"it is over {MAX_FILE_BYTES} bytes")
-    # Editors and shells on Windows write a byte order mark, some of them with UTF-16.
-    return tomllib.loads(raw.decode("utf-16" if raw[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig"))
+    return tomllib.loads(texts.decode_file(raw))

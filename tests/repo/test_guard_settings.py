@@ -56,12 +56,17 @@ def test_the_tracked_file_may_have_a_bom_and_crlf(tmp_path: Path) -> None:
     assert _of(tmp_path, '\ufeff[guard]\r\nunclaimed = "refuse"\r\n').unclaimed == "refuse"
 
 
+@pytest.mark.parametrize(("encoding", "line"), [("utf-16", 1), ("cp1252", 2)])
+def test_a_tracked_file_in_another_encoding_is_refused_with_the_cause(tmp_path, encoding, line):
+    with pytest.raises(CheckoutError, match=f"line {line} is not UTF-8 text. Save it as UTF-8"):
+        _of(tmp_path, '[guard]\n# Größe\npre_push = "refuse"'.encode(encoding))
+
+
 @pytest.mark.parametrize(
     "tracked",
     [
         '[Guard]\nprePush = "Refuse"\n',
         '[GUARD]\npre-push = "refuse"\n',
-        '[guard]\npre_push = "refuse"'.encode("utf-16"),
     ],
 )
 def test_setting_names_are_case_insensitive(tmp_path, tracked):

@@ -66,7 +66,6 @@ def _read_body(context: Context, name: str) -> str:
             content = file.read(proposal.MAX_BODY_BYTES + 1)
     except OSError as error:
         raise UsageError(f"--body-file: cannot read {repo_paths.show(name)}: {error.strerror}") from error
-    body = proposal.decode(content)
-    if max(len(content), len(body.encode())) > proposal.MAX_BODY_BYTES:
+    if len(content) > proposal.MAX_BODY_BYTES:
         raise UsageError(f"--body-file: a description is limited to {proposal.MAX_BODY_BYTES:,} bytes. Shorten it")
-    return body
+    return proposal.decode(content, name)

@@ -10,6 +10,7 @@ from typing import ClassVar, NamedTuple
 from urllib.parse import quote
 
 from synapse_git.base import texts, trusted_programs
+from synapse_git.base.errors import UsageError
 from synapse_git.landing.destinations import network
 from synapse_git.landing.destinations.forge_address import Address
 from synapse_git.landing.destinations.proposal import Proposal
@@ -63,7 +64,11 @@ class _Forge(ABC):
         if existing := self.open_requests():
             best = max(existing, key=lambda request: request.base == proposal.base)
             return Answer(texts.safe(best.url, most=None))
-        created = self._run(*self._create_arguments(proposal), *self._repository_option)
+        try:
+            arguments = self._create_arguments(proposal)
+        except UsageError as error:  # the project's template is not UTF-8
+            return Answer(problem=str(error))
+        created = self._run(*arguments, *self._repository_option)
         error_text = " ".join(" ".join(created.errors).split())
         if created.ok and (urls := _URL.findall(created.printed.decode("utf-8", "replace"))):
             return Answer(texts.safe(urls[-1], most=None), is_new=True)

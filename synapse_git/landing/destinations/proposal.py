@@ -7,6 +7,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import UsageError
 from synapse_git.repo import commit_logs, git
 
 # GitHub's limit is this many characters. We count bytes, so that the text also fits into one command-line argument.
@@ -45,6 +47,8 @@ class Proposal(NamedTuple):
 
         ``templates`` has the paths at which GitHub or GitLab looks for a template, in lower case and without an
         extension.
+
+        Raises: UsageError, if the template is not UTF-8.
         """
         if self.options.body is not None:
             return self.options.body
@@ -58,7 +62,7 @@ class Proposal(NamedTuple):
         return summary
 
     def _template(self, templates: Sequence[str]) -> str:
-        """Return the first of the templates that ``base_commit`` has as a regular file, or ''."""
+        """Return the first of the templates that ``base_commit`` has as a regular file, or ''. Raises: UsageError."""
         for template in templates:
             folder = os.path.dirname(template)
             paths = [f"{folder}/"] if folder else []
@@ -66,7 +70,7 @@ class Proposal(NamedTuple):
                 mode_type_id, _, path = row.partition("\t")
                 if mode_type_id.startswith("100") and path.lower() in (template, f"{template}.md", f"{template}.txt"):
                     words = ["-C", self.common_dir, "cat-file", "blob", mode_type_id.split()[2]]
-                    return decode(git.run(words, git.scrubbed(os.environ)))
+                    return decode(git.run(words, git.scrubbed(os.environ)), f"{self.base}:{path}")
         return ""
 
 
@@ -76,12 +80,15 @@ def messages(common_dir: str, *revisions: str) -> list[str]:
     return [message.text.strip() for message in listed] or [""]
 
 
-def decode(content: bytes) -> str:
-    """Decode a file as editors save it: in UTF-8, in UTF-16 with a byte order mark, or in Windows-1252."""
+def decode(content: bytes, name: str) -> str:
+    """Return the content of the file ``name`` as a description. Raises: UsageError, if it is not UTF-8."""
     try:
-        text = content.decode("utf-16" if content[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig")
-    except UnicodeDecodeError:
-        text = content.decode("cp1252", "replace")
+        text = texts.decode_file(content)
+    except UnicodeError as error:
+        raise UsageError(
+            f"{repo_paths.show(name)}: {error}. Save it as UTF-8, or name another file with --body-file"
+        ) from error
+    # The description becomes a command-line argument, which cannot have a NUL.
     return text.replace("\r\n", "\n").replace("\0", "").strip("\n")
 
 

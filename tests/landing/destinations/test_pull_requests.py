@@ -47,12 +47,31 @@ def test_a_new_pull_request_uses_the_template_or_the_given_text(project, remote,
     remote.colleague(f"mkdir -p {os.path.dirname(template)}; printf 'Checklist\\r\\n' >{template}")
     project.sh("git commit -q --amend -m one -m Because.", project.branch("one"))
     project.branch("two")
-    (project.root.parent / "body.md").write_bytes("Größe\r\nzwei\r\n".encode("utf-16"))
+    (project.root.parent / "body.md").write_bytes("Größe\r\nzwei\r\n".encode("utf-8-sig"))
     assert project.land("--pr", "two", "--body-file", "missing.md").code == project.land("two", "--draft").code == 2
     remote.land("one")
     remote.land("two", "--draft", "--title", "My title", "--body-file", "../body.md")
     opened = [(one["title"], one.get("body") or one["description"], one["draft"]) for one in remote.requests()]
     assert opened == [("one", "Because.\n\nChecklist", False), ("My title", "Größe\nzwei", True)]
+
+
+def test_a_description_that_is_not_utf8_is_refused_with_the_cause(project, remote):
+    remote.forge("gh")
+    remote.colleague(r"printf 'Checklist\ncaf\351\n' >pull_request_template.md")
+    project.branch("one")
+    body = project.root.parent / "body.md"
+    body.write_bytes("Größe\n".encode() + b"caf\xe9\n")
+    refused = project.land("--pr", "one", "--body-file", "../body.md")
+    assert (refused.code, [*remote.branches()]) == (2, ["main"])
+    assert "../body.md: line 2 is not UTF-8 text. Save it as UTF-8" in refused.err
+
+    pushed = remote.land("one")
+    assert (pushed["status"], remote.requests()) == ("pushed", [])
+    assert any("main:pull_request_template.md: line 2 is not UTF-8" in note for note in pushed["notes"])
+
+    body.write_bytes("Größe\ncafé\n".encode())
+    remote.land("one", "--body-file", "../body.md")
+    assert [request["body"] for request in remote.requests()] == ["Größe\ncafé"]
 
 
 def test_failing_tests_prevent_the_push_and_the_advice_fits_pull_requests(project, remote):
