@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from synapse_git.base import content_kinds
 from synapse_git.merging import hunks
 from synapse_git.merging.hunks import Hunk
 from synapse_git.merging.main_log import MainLog
@@ -116,7 +117,7 @@ class MergedChange:
         content = self._objects.read(entry.id, _MAX_READ_BYTES)
         if content is None and not self._objects.has(entry.id):
             raise git.GitFailed(f"the object {entry.id} is missing")
-        return None if content is None or b"\0" in content else content
+        return content if content_kinds.is_text(content) else None
 
 
 def hunks_back(old: bytes, new: bytes, before_merge: bytes, present: bytes) -> list[bool]:

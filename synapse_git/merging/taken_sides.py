@@ -16,7 +16,7 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import NamedTuple
 
-from synapse_git.base import files, package_managers, repo_paths, texts
+from synapse_git.base import content_kinds, files, package_managers, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.merging import attributes, scratch_folders
 from synapse_git.repo import git, left_markers, operations, refs, uncommitted
@@ -142,7 +142,7 @@ def _first_dropped_line(objects: GitObjects, *, taken: str, base: str, other: st
     contents = {}
     for name, blob in (("taken", taken), ("base", base), ("other", other)):
         content = objects.read(blob, _MAX_FILE_BYTES)
-        if content is None or attributes.is_binary(content):
+        if content is None or content_kinds.is_binary_to_git(content):
             return 0
         contents[name] = content
     with scratch_folders.temporary() as scratch:

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
+from synapse_git.base import content_kinds
 from synapse_git.changes.commit import later_edits
 from synapse_git.changes.commit.committing import Part
 from synapse_git.changes.separability import file_cuts
@@ -55,8 +56,8 @@ def of(work: TurnWork, file: FileWork) -> TurnResult | None:
     span = work.span_in(file)
     if span is None or file.content is None or not _head_is_as_found(work, file, span):
         return None
-    is_binary = b"\0" in (span.left.content or b"") or b"\0" in file.content
-    return _of_binary(work, file, span) if is_binary else _of_text(work, file, span)
+    is_text = content_kinds.is_text(span.left.content or b"") and content_kinds.is_text(file.content)
+    return _of_text(work, file, span) if is_text else _of_binary(work, file, span)
 
 
 def _of_binary(work: TurnWork, file: FileWork, span: TurnSpan) -> TurnResult:

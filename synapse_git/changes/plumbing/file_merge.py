@@ -4,19 +4,18 @@ from __future__ import annotations
 
 import os
 
+from synapse_git.base import content_kinds
 from synapse_git.changes.plumbing.scratch import scratch_directory
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo import git
 
 # Up to this value, the exit status of `git merge-file` is the number of conflicts.
 _MAX_CONFLICTS = 127
-# Git treats a file as binary if it has a NUL within this many bytes of its start.
-_SNIFFED_BYTES = 8000
 
 
 def merge(tree: WorkingTree, *, base: bytes, ours: bytes, theirs: bytes) -> bytes | None:
     """Return the content with both sides' changes, or None for a conflict or binary content. Raises: CheckoutError."""
-    if any(b"\0" in content[:_SNIFFED_BYTES] for content in (base, ours, theirs)):
+    if any(map(content_kinds.is_binary_to_git, (base, ours, theirs))):
         return None
     return _run(tree, base, ours, theirs)
 
@@ -26,7 +25,7 @@ def merge_preferring_ours(tree: WorkingTree, *, base: bytes, ours: bytes, theirs
 
     Return None if a version has a NUL anywhere. Raises: CheckoutError.
     """
-    if any(b"\0" in content for content in (base, ours, theirs)):
+    if not all(map(content_kinds.is_text, (base, ours, theirs))):
         return None
     return _run(tree, base, ours, theirs, "--ours")
 

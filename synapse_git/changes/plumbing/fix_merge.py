@@ -12,6 +12,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from synapse_git.base import content_kinds
 from synapse_git.history.lines import line_matching
 
 _WORD = re.compile(rb"[\w\x80-\xff]+")
@@ -48,7 +49,7 @@ def merge(*, base: bytes, current: bytes, fixed: bytes) -> FixedText:
     """Apply the changes between ``base`` and ``fixed`` to ``current``, and keep all changes that ``current`` has."""
     if current in (base, fixed):
         return FixedText(fixed, is_complete=True)
-    if any(b"\0" in content for content in (base, current, fixed)):
+    if not all(map(content_kinds.is_text, (base, current, fixed))):
         return FixedText(current, is_complete=False)
     lines = line_matching.split(base)
     kept = set(_edits(lines, line_matching.split(current)))

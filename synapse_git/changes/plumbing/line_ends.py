@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from synapse_git.base import content_kinds
 from synapse_git.history.lines import line_matching
 
 _LF, _CRLF = b"\n", b"\r\n"
@@ -17,7 +18,7 @@ def candidates(checked_out: bytes, model: bytes | None, size: int) -> list[bytes
         model: some version of the file as it was in the worktree, to copy line endings from.
         size: the size that the text had in the worktree, or 0 if unknown.
     """
-    if b"\0" in checked_out or _LF not in checked_out:
+    if not content_kinds.is_text(checked_out) or _LF not in checked_out:
         return [checked_out]
     has_only_lf = _CRLF not in checked_out and _CRLF not in (model or b"")
     # Every other candidate would be longer than `checked_out`, and so could not match `size`.

@@ -16,7 +16,7 @@ from collections.abc import Iterable, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
-from synapse_git.base import repo_paths
+from synapse_git.base import content_kinds, repo_paths
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.put_aside import PutAside
 from synapse_git.changes.uncommitted import separation
@@ -412,6 +412,6 @@ def hunks_at(places: Sequence[Place], old: Sequence[bytes], new: Sequence[bytes]
 
 
 def _text_of(blob: Blob | None) -> list[bytes] | None:
-    if blob is None or blob.content is None or b"\0" in blob.content or (blob.mode and not stat.S_ISREG(blob.mode)):
+    if blob is None or not content_kinds.is_text(blob.content) or (blob.mode and not stat.S_ISREG(blob.mode)):
         return None
     return line_matching.split(blob.content)

@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from msgspec.structs import replace
 
 from synapse_git.agents import agent_names
-from synapse_git.base import repo_paths
+from synapse_git.base import content_kinds, repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import filters
 from synapse_git.changes.uncommitted import (
@@ -546,7 +546,7 @@ class Work:
         if not file.base or not stat.S_ISREG(file.base.mode):
             return []
         content = self.tree.objects.read(file.base.id, HISTORY_MAX_FILE_BYTES) or b""
-        return [] if b"\0" in content else line_matching.split(content)
+        return line_matching.split(content) if content_kinds.is_text(content) else []
 
     def is_hidden(self, path: str) -> bool:
         """Check whether Git hides the file's changes, by ``assume-unchanged`` or ``skip-worktree``."""

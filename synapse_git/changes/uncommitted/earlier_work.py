@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from synapse_git.base import files, hub_process, processes
+from synapse_git.base import content_kinds, files, hub_process, processes
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.versioned_files import Format, NewerFile
 from synapse_git.history.lines.line_matching import is_significant
@@ -153,7 +153,7 @@ def _content(objects: GitObjects, entry: TreeEntry | None) -> bytes | None:
 
 def _checksums(content: bytes | None) -> Counter[int] | None:
     """Count the checksums of the lines that contain a word. Return None if the content is not text."""
-    if content is None or b"\0" in content:
+    if not content_kinds.is_text(content):
         return None
     return Counter(zlib.crc32(line) for line in content.splitlines() if is_significant(line))
 

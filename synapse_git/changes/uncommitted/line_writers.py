@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
-from synapse_git.base import files, repo_paths, texts
+from synapse_git.base import content_kinds, files, repo_paths, texts
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import UsageError
 from synapse_git.changes.uncommitted.checkout_work import FileWork, Work
@@ -44,7 +44,7 @@ def lines_of(full: str) -> list[str]:
         content = files.read(full, HISTORY_MAX_FILE_BYTES + 1)
     except OSError as error:
         raise UsageError(f"cannot read {repo_paths.show(full)}: {error.strerror or error}") from error
-    if b"\0" in content or len(content) > HISTORY_MAX_FILE_BYTES:
+    if not content_kinds.is_text(content) or len(content) > HISTORY_MAX_FILE_BYTES:
         raise UsageError(f"{repo_paths.show(full)} is binary or too large, so nobody is recorded for its lines")
     lines = line_matching.split(content.removeprefix(b"\xef\xbb\xbf"))
     return [line.rstrip(b"\r\n").decode("utf-8", "replace") for line in lines]

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import BinaryIO, NamedTuple
 
-from synapse_git.base import repo_paths
+from synapse_git.base import content_kinds, repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.plumbing.pack import Pack
@@ -188,7 +188,7 @@ def parsed_stats(output: bytes) -> list[list[FileStat]]:
 
 def _trimmed(old: Blob, new: Blob) -> tuple[Blob, Blob]:
     """Remove the lines with which both texts begin and end. Git does not need those to count the changed lines."""
-    if not old.content or not new.content or b"\0" in old.content or b"\0" in new.content:
+    if not old.content or not new.content or not all(map(content_kinds.is_text, (old.content, new.content))):
         return old, new
     start = old.content.rfind(b"\n", 0, _common_length(old.content, new.content)) + 1
     before, after = old.content[start:], new.content[start:]

@@ -13,7 +13,7 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
-from synapse_git.base import files
+from synapse_git.base import content_kinds, files
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.turns.file_versions import FileVersions
 from synapse_git.changes.uncommitted.checkout_work import Work
@@ -78,7 +78,7 @@ def _moved(old: Version, new: Version, as_undone: bytes) -> dict[str, Version]:
     ):
         return {}
     now, before_undo = files.read(old.full, HISTORY_MAX_FILE_BYTES), new.load()
-    if before_undo is None or b"\0" in before_undo or b"\0" in now:
+    if not content_kinds.is_text(before_undo) or not content_kinds.is_text(now):
         return {}
     content = now if before_undo == as_undone else lost_lines.merge(as_undone, before_undo, now)
     if content is None:

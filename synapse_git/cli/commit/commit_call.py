@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from typing import NamedTuple
 
-from synapse_git.base import texts
+from synapse_git.base import content_kinds, texts
 from synapse_git.base.constants import PIPED_MESSAGE
 from synapse_git.base.errors import UsageError
 from synapse_git.cli.common.command_lines import CommandLine, repeated
@@ -152,6 +152,6 @@ def _read_message_file(path: str) -> str:
             content = file.read(_MAX_MESSAGE_BYTES + 1)
     except OSError as error:
         raise UsageError(f"the message in {texts.safe(path)} cannot be read: {error.strerror}") from None
-    if len(content) > _MAX_MESSAGE_BYTES or b"\0" in content:
+    if len(content) > _MAX_MESSAGE_BYTES or not content_kinds.is_text(content):
         raise UsageError(f"a commit that has to wait needs a text of at most {_MAX_MESSAGE_BYTES} bytes as its message")
     return os.fsdecode(content)

@@ -11,6 +11,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from enum import Enum, auto
 
+from synapse_git.base import content_kinds
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_matching import Hunk, fingerprint, is_significant
@@ -153,6 +154,6 @@ def _lines(store: Store, copy: Copy | None) -> list[bytes] | None:
     if copy is None or not copy.blob or copy.outdated or copy.size > HISTORY_MAX_FILE_BYTES:
         return None
     content = store.blobs.get(copy.blob)
-    if content is None or b"\0" in content:
+    if not content_kinds.is_text(content):
         return None
     return line_matching.split(content)

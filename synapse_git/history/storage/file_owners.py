@@ -23,6 +23,7 @@ from typing import NamedTuple
 import msgspec
 from msgspec.structs import force_setattr, replace
 
+from synapse_git.base import content_kinds
 from synapse_git.history.lines import line_matching, line_owners, new_head
 from synapse_git.history.lines.line_owners import FRESH, Line, Undone
 from synapse_git.history.lines.line_touch_ups import JudgeSwap, TouchUp
@@ -109,7 +110,7 @@ def content_of(raw: bytes | None, mode: int) -> Content:
     if raw is None:
         return Content(mode)
     is_regular_file = mode >> 12 == 0o10
-    is_text = is_regular_file and b"\0" not in raw and not lfs.is_pointer(raw)
+    is_text = is_regular_file and content_kinds.is_text(raw) and not lfs.is_pointer(raw)
     return Content(mode, blob_id(raw), len(raw), line_matching.split(raw) if is_text else None)
 
 

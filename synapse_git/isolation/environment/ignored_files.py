@@ -14,7 +14,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git.agents import programs
-from synapse_git.base import files, layout, repo_paths, texts
+from synapse_git.base import content_kinds, files, layout, repo_paths, texts
 from synapse_git.history.storage import selection
 from synapse_git.history.storage.selection import Patterns, RecordingRules
 from synapse_git.isolation.files import databases
@@ -235,7 +235,7 @@ def _is_small_file(full: str) -> bool:
         start = files.read(full, _SNIFFED_BYTES)
     except OSError as error:
         return isinstance(error, PermissionError)
-    is_program = status.st_mode & stat.S_IXUSR and b"\0" in start
+    is_program = status.st_mode & stat.S_IXUSR and not content_kinds.is_text(start)
     return status.st_size <= _MAX_SMALL_FILE_BYTES and not is_program
 
 

@@ -6,7 +6,7 @@ import os
 import re
 from collections.abc import Iterator, Mapping
 
-from synapse_git.base import hub_process, layout, repo_paths
+from synapse_git.base import content_kinds, hub_process, layout, repo_paths
 
 # The characters around a path in a text must show that it is not part of a longer name. So `/src/app` matches in
 # `/src/app/x`, but not in `/src/app2` or `/usr/src/app`.
@@ -55,7 +55,7 @@ class Relocation:
 
     def content(self, content: bytes) -> bytes:
         """Rewrite the paths in a file's content. Binary content is returned unchanged."""
-        return content if b"\0" in content else os.fsencode(self.text(os.fsdecode(content)))
+        return os.fsencode(self.text(os.fsdecode(content))) if content_kinds.is_text(content) else content
 
 
 def _spellings(path: str) -> Iterator[str]:

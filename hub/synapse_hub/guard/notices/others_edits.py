@@ -9,7 +9,7 @@ import os
 from collections.abc import Sequence
 from functools import cached_property
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import content_kinds, repo_paths, texts
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import FileVersions, VersionRef
@@ -131,7 +131,7 @@ class OthersEdits:
 
     def _lines_of(self, version: VersionRef) -> list[bytes]:
         blob = self._versions.load(version)
-        if blob is None or not blob.content or b"\0" in blob.content:
+        if blob is None or not blob.content or not content_kinds.is_text(blob.content):
             return []
         return line_matching.split(blob.content.replace(b"\r\n", b"\n"))  # Git may store other line ends
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping
 
-from synapse_git.base import repo_paths
+from synapse_git.base import content_kinds, repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.turns.file_versions import FileStep, FileVersions, VersionRef
 from synapse_git.changes.uncommitted.checkout_work import Work, matches
@@ -74,7 +74,7 @@ def _count_changed_lines(work: Work, change: FileStep) -> int:
 def _lines(work: Work, version: VersionRef) -> Counter[bytes]:
     """Count how often each line occurs. A binary or very large file is undone as a whole, and counts as empty."""
     blob = _reader(work).load(version)
-    if blob is None or blob.content is None or b"\0" in blob.content:
+    if blob is None or not content_kinds.is_text(blob.content):
         return Counter()
     return Counter(blob.content.splitlines())
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from functools import cache, cached_property
 
-from synapse_git.base import repo_paths
+from synapse_git.base import content_kinds, repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions
@@ -150,7 +150,7 @@ class MovedEntries:
         if has_content(entry, result.content):
             return True
         content = self._content(entry)
-        if not content or b"\0" in content:
+        if not content or not content_kinds.is_text(content):
             return False
         # The entry does not fit if it has a line that is in neither HEAD nor the result, or lacks a line that is in
         # both.

@@ -14,7 +14,7 @@ from collections.abc import Collection, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from synapse_git.base import repo_paths
+from synapse_git.base import content_kinds, repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.uncommitted import separation, staged_versions, worktree_files
@@ -177,7 +177,7 @@ class Unstaging:
         target = step.target
         vanishes = not file.base and not (target and target.mode)
         lines = _stored_lines(step, file)
-        if lines is not None and content and b"\0" not in content and stat.S_ISREG(entry.mode):
+        if lines is not None and content and content_kinds.is_text(content) and stat.S_ISREG(entry.mode):
             # Match the staged text against the file's lines, and revert in it the changes that are being undone.
             spans = separation.align(lines, line_matching.split(content))
             text = separation.join(separation.switched(spans, self._is_undone, on=False))

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections import Counter
 
+from synapse_git.base import content_kinds
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines.line_matching import is_significant
 from synapse_git.history.recording.checkout.reading import CheckoutReader, Reading
@@ -64,7 +65,7 @@ def _lines(content: bytes) -> Counter[bytes]:
 def _recorded(reading: Reading, blobs: Blobs) -> bytes | None:
     """Return the last recorded content, or None unless this is a text file in LFS of which the history has a copy."""
     # ``raw`` is the content on disk. ``stored`` is what Git would store, which is a pointer for a file in LFS.
-    if reading.old is None or reading.raw is None or b"\0" in reading.raw or not lfs.is_pointer(reading.stored or b""):
+    if reading.old is None or not content_kinds.is_text(reading.raw) or not lfs.is_pointer(reading.stored or b""):
         return None
     # If the record (``old``) is ``pending``, the content was not copied at that time.
     return blobs.get(reading.old.copy.blob) if reading.old.copy.blob and not reading.old.pending else None

@@ -20,6 +20,7 @@ from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Writers
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
+from synapse_git.views import patch_paths
 from synapse_hub.guard.rules.files import file_lookups
 from synapse_hub.guard.rules.model import pathspecs
 from synapse_hub.guard.rules.model.check_context import CheckContext
@@ -137,7 +138,7 @@ def _by_text(ctx: CheckContext, here: Checkout, applied: Application, patch: byt
 
 def _target(here: Checkout, applied: Application, header: bytes) -> str:
     """Return the path in a patch's file header, relative to the checkout, or '' if the command skips the file."""
-    name = "/".join(pathspecs.unquoted(os.fsdecode(header)).split("/")[applied.strip :])
+    name = "/".join(patch_paths.unquoted(os.fsdecode(header)).split("/")[applied.strip :])
     if any(fnmatchcase(name, pattern) for pattern in applied.excluded):
         return ""
     if applied.only and not any(fnmatchcase(name, pattern) for pattern in applied.only):

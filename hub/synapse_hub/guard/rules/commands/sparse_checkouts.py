@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from synapse_git.base import layout
 from synapse_git.repo import git
-from synapse_hub.guard.rules.model import pathspecs
+from synapse_git.views import patch_paths
 from synapse_hub.shell.model.effects import Cleans, Sparsifies
 
 
@@ -63,7 +63,7 @@ def _read(root: str) -> _Sparsity:
     if not _is_set(root, "core.sparseCheckout"):
         return _Sparsity()
     listed = git.output(root, "-c", "core.quotePath=false", "sparse-checkout", "list")
-    directories = frozenset(map(pathspecs.unquoted, listed.split("\n")))
+    directories = frozenset(map(patch_paths.unquoted, listed.split("\n")))
     return _Sparsity(True, _is_set(root, "core.sparseCheckoutCone"), directories)
 
 

@@ -10,6 +10,7 @@ import stat
 from collections.abc import Sequence
 from itertools import takewhile
 
+from synapse_git.base import content_kinds
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.files import open_file
 from synapse_git.history.lines import line_matching, line_owners
@@ -69,4 +70,4 @@ def _read(path: str) -> tuple[bytes | None, float]:
             content = file.read(HISTORY_MAX_FILE_BYTES)
     except OSError:
         return None, 0.0
-    return None if b"\0" in content else content, status.st_ctime
+    return content if content_kinds.is_text(content) else None, status.st_ctime

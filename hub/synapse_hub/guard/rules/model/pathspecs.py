@@ -69,10 +69,3 @@ def _resolve_if_outside(root: str, path: str) -> str:
 
 def _is_plain(pathspec: str) -> bool:
     return pathspec.startswith(_LITERAL) or not (pathspec.startswith(":") or set(pathspec) & set("*?[\\"))
-
-
-def unquoted(path: str) -> str:
-    """Decode a path that Git has printed as a C string because it has a quote, a backslash or a control character."""
-    if not path.startswith('"'):
-        return path
-    return os.fsdecode(os.fsencode(path[1:-1]).decode("unicode_escape").encode("latin-1"))
