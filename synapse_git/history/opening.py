@@ -11,7 +11,7 @@ from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused
 from synapse_git.client import hub_client
 from synapse_git.client.caller import Caller
 from synapse_git.history.recovery.recover import Archive
-from synapse_git.history.storage import legacy_versions, location, moved_repository, quarantine
+from synapse_git.history.storage import location, migrations, moved_repository
 from synapse_git.history.storage.sandbox_check import check_not_hidden
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import checkout, checkout_ids
@@ -29,14 +29,12 @@ def open_store(env: Mapping[str, str], here: Checkout) -> Store | None:
     if here.outer.installed():
         check_not_hidden(env, common_dir)
     has_history = here.outer.installed() or location.exists(location.folder(env, common_dir))
-    # Backups and quarantined files that earlier releases left behind count as a history too.
-    if (
-        has_history
-        or os.path.isdir(legacy_versions.folder(here.common_dir))
-        or quarantine.with_content(here.common_dir)
-    ):
-        return moved_repository.open_store(env, common_dir, checkout_ids.lookup(common_dir, "repository"))
-    return None
+    if not (has_history or migrations.remaining_folders(here.common_dir)):
+        return None
+    store = moved_repository.open_store(env, common_dir, checkout_ids.lookup(common_dir, "repository"))
+    if here.common_dir != here.outer.common_dir:
+        migrations.import_folders(store, here.common_dir)
+    return store
 
 
 def bring_up_to_date(caller: Caller, archive: Archive, root: str, say: Callable[[str], None]) -> bool:

@@ -10,7 +10,7 @@ from tests.support.releases import RELEASES, Installation
 WITH_A_HISTORY = RELEASES[RELEASES.index("5cc1299") :]
 
 
-@pytest.mark.parametrize("release", variants(WITH_A_HISTORY, short=["23e5e1a"]))
+@pytest.mark.parametrize("release", variants(WITH_A_HISTORY, short=["5cc1299", RELEASES[-1]]))
 def test_line_owners_turns_and_copies_survive_the_upgrade(box, tmp_path, release):
     program = Installation(tmp_path / "program", release)
     program.activate(box)

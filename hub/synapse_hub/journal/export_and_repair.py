@@ -25,7 +25,7 @@ import msgspec
 from synapse_git.base import files
 from synapse_hub.core.events import IncarnationStarted
 from synapse_hub.core.state import State, apply
-from synapse_hub.journal import json_lines_export, restore_notices
+from synapse_hub.journal import migrations, restore_notices
 from synapse_hub.journal.formats import NewerFormat
 from synapse_hub.journal.journal import ID_FILE, JournalBroken, Mark, MarkFile, checked
 from synapse_hub.journal.rows_and_snapshots import GENESIS, Record, Snapshot, UnknownEvent, restore, seal
@@ -214,13 +214,10 @@ def _attach(copy: sqlite3.Connection, attached: Mapping[str, bytes]) -> None:
 
 def attachments(source: str) -> dict[str, bytes]:
     """Read the files that `export` stored in ``source``, by name. Raises: ArchiveError."""
-    with _source_errors(source):
-        if json_lines_export.is_json_lines(source):
+    with _open_source(source) as connection:
+        if not _has_table(connection, "attachments"):
             return {}
-        with closing(open_reader(source)) as connection:
-            if not _has_table(connection, "attachments"):
-                return {}
-            rows = connection.execute("SELECT name, CAST(body AS BLOB), sha256 FROM attachments").fetchall()
+        rows = connection.execute("SELECT name, CAST(body AS BLOB), sha256 FROM attachments").fetchall()
     for name, body, digest in rows:
         if hashlib.sha256(body).digest() != digest:
             raise ArchiveError(f"{name} in {source} is damaged; not importing it")
@@ -332,15 +329,8 @@ def _first_row(intact: Intact, own_mark: Mark | None, exported_mark: Mark | None
 
 def _read_source(source: str) -> tuple[Intact, Mark | None]:
     """Read the journal in ``source``, and its mark if it is an export. Raises: ArchiveError."""
-    mark: Mark | None
-    with _source_errors(source):
-        if json_lines_export.is_json_lines(source):
-            mark, base, rows = json_lines_export.read(source)
-            intact = replay_intact(base, iter(rows))
-        else:
-            check_format(source)
-            with closing(open_reader(source)) as connection:
-                intact, mark = salvage(connection), _exported_mark(connection)
+    with _open_source(source) as connection:
+        intact, mark = salvage(connection), _exported_mark(connection)
     is_complete = not intact.damage and (not mark or (intact.state.epoch, intact.head.hex()) == (mark.epoch, mark.head))
     # An export must be complete. A plain journal file may be damaged, as long as some of it is intact.
     if not is_complete and (mark or not intact.state.seq):
@@ -349,9 +339,13 @@ def _read_source(source: str) -> tuple[Intact, Mark | None]:
 
 
 @contextmanager
-def _source_errors(source: str) -> Iterator[None]:
+def _open_source(source: str) -> Iterator[sqlite3.Connection]:
+    """Open an export or a journal file for reading. Raises: ArchiveError, also for an error in the ``with`` block."""
     try:
-        yield
+        with migrations.current_export(source) as path:
+            check_format(path)
+            with closing(open_reader(path)) as connection:
+                yield connection
     except NewerFormat as error:
         raise ArchiveError(str(error)) from error
     except OSError as error:

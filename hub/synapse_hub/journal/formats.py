@@ -12,8 +12,6 @@ JOURNAL = 1
 """``PRAGMA user_version`` of journal.db and of an export. It also covers journal.mark."""
 SNAPSHOT = 1
 """The field ``format`` in the body of a snapshot."""
-JSON_LINES_EXPORT = 1
-"""The field ``synapse_git_journal`` in the first line of an export that is in JSON Lines."""
 
 
 class NewerFormat(ValueError):

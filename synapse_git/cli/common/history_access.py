@@ -21,7 +21,7 @@ from synapse_git.history import opening, sandboxed_recovery
 from synapse_git.history.recording.losses import pending_recoveries
 from synapse_git.history.recovery.readable_archive import ReadableArchive
 from synapse_git.history.recovery.recover import Archive, CheckWrite
-from synapse_git.history.storage import location
+from synapse_git.history.storage import location, migrations
 from synapse_git.history.storage.store import Store
 from synapse_git.history.storage.versions import Version
 from synapse_git.repo import checkout
@@ -67,6 +67,8 @@ class OpenHistories(ExitStack):
             self.enter_context(closing(store))
             archive: Archive = ReadableArchive(store, common_dir, access, announce, self._check_write)
             self._open[root] = archive, opening.bring_up_to_date(self._context, archive, root, output.message)
+            if common_dir:
+                _warn_of_unimported_copies(common_dir)
         archive, recording = self._open[root]
         # The path may have been in a nested worktree that has been deleted. Choose the innermost recorded worktree.
         enclosing_roots = (
@@ -99,6 +101,15 @@ def history_at(context: Context, given: str) -> Iterator[Opened]:
     """Open the history of the worktree that contains the path ``given``. Raises: CheckoutError."""
     with OpenHistories(context) as histories:
         yield histories.at(given)
+
+
+def _warn_of_unimported_copies(common_dir: str) -> None:
+    for folder in migrations.remaining_folders(common_dir):
+        output.message(
+            f"warning: not all copies in {repo_paths.show(folder)} could be moved into the edit history, so `recover` "
+            "neither lists nor erases them. Try again outside a sandbox, with free disk space. If the folder is "
+            "damaged, copy what you need from it, and delete it"
+        )
 
 
 def current_directory(context: Context) -> str:

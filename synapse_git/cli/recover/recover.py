@@ -6,7 +6,6 @@ Start at `recover`. A "place" is a path from the command line, together with the
 
 from __future__ import annotations
 
-import os
 import sys
 import time
 from collections.abc import Sequence
@@ -27,7 +26,7 @@ from synapse_git.cli.recover import recover_report, recover_rights
 from synapse_git.cli.recover.recover_listing import list_lost, list_versions, versions_at
 from synapse_git.history.recovery.loss_ids import LossId
 from synapse_git.history.recovery.recover import Archive, Progress, Recovered, RecoverMode, RecoverResult, UndoneAgain
-from synapse_git.history.storage import activity, legacy_versions, upkeep
+from synapse_git.history.storage import activity, upkeep
 
 _TIME_FORMATS = (
     *("%H:%M", "%H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d"),
@@ -289,31 +288,20 @@ def _still_deleted(place: Opened, recovered: Sequence[Recovered]) -> list[str]:
 
 def _forget(context: Context, paths: Sequence[str]) -> None:
     """Erase all saved copies of ``paths``, and warn about copies that remain."""
-    count, duplicates, notes = 0, set[str](), set[str]()
+    count, duplicates = 0, set[str]()
     with OpenHistories(context) as histories:
         for opened in map(histories.at, paths):
-            archive = _archive(opened)
-            forgotten = upkeep.forget(archive.store, opened.path)
+            forgotten = upkeep.forget(_archive(opened).store, opened.path)
             count += forgotten.files
             # `twins` are other paths whose saved copies have the same content.
             duplicates = {path for path in (*duplicates, *forgotten.twins) if not repo_paths.covers(opened.path, path)}
-            # "Earlier" means saved by an earlier release, outside of the edit history.
-            if archive.has_earlier(opened.path):
-                notes.add(_earlier_copies_note(archive.common_dir))
     lines = [f"The copies of {count} file{'s' * (count != 1)} are erased." if count else "No saved copies found."]
     if duplicates:
         lines.append(f"The same content is still kept as {texts.few([*map(repo_paths.show, sorted(duplicates))])}.")
-    lines += sorted(notes)
     lines.append(
         "A file is copied again when it changes. To prevent that: git config --add synapse.history.exclude PATTERN"
     )
     context.answer({"forgotten": count, "twins": repo_paths.paths_to_wire(sorted(duplicates))}, "\n".join(lines))
-
-
-def _earlier_copies_note(common_dir: str) -> str:
-    copies = legacy_versions.folder(common_dir)
-    folders = filter(os.path.isdir, (copies, f"{os.path.dirname(copies)}/quarantine"))
-    return f"An earlier release has kept copies too. Erase all of those: rm -rf {' '.join(map(texts.shell, folders))}"
 
 
 def _to_unix_time(at: datetime | None) -> float:

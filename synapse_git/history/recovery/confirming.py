@@ -42,15 +42,7 @@ def confirmed(archive: Archive, root: str, files: Sequence[PendingRecovery]) -> 
 def _named_losses(archive: Archive, files: Sequence[PendingRecovery]) -> list[Version]:
     """Return the lost versions that the announcements refer to."""
     entries = {entry for file in files for entry in file.entries}
-    paths = {file.full for file in files}
-
-    def is_named(version: Version) -> bool:
-        if version.stored:
-            return version.stored.id in entries
-        # A copy that an earlier release has kept has no history entry, so match it by its path.
-        return version.full in paths
-
-    return archive.lost(is_named, generated=True)
+    return archive.lost(lambda version: any(step.id in entries for step in version.steps), generated=True)
 
 
 def _ways_back(reversals: Reversals, lost: Version) -> Iterator[Version]:

@@ -142,9 +142,6 @@ class Reversals:
     def _merge_base(self, lost: Version, before: bytes, current: bytes) -> bytes:
         """Return the base for the three-way merge: the lost version, ``before``, without the edits that were lost."""
         committed = self._committed(lost.base)
-        # Without entries, as for a copy from an earlier release, nothing is known about the write that caused the loss.
-        if not lost.steps:
-            return committed or lost_lines.merge_base(before, current, b"", ())
         last_entry = lost.steps[-1].entry
         has_copy = last_entry.after.blob and not last_entry.after.outdated
         after_loss = self._store.blobs.get(last_entry.after.blob) if has_copy else None

@@ -1,6 +1,7 @@
-"""Store the edit history on disk: an SQLite database, copies of file contents, and older formats.
+"""Store the edit history on disk: an SQLite database, and copies of file contents.
 
-Start reading at `store.Store`. `upkeep` keeps the history within its limits of age and size.
+Start reading at `store.Store`. `upkeep` keeps the history within its limits of age and size. `migrations`
+converts older formats.
 
 Each query that a hook or a command runs needs an index. Add new queries to ``tests/history/test_cost.py``.
 

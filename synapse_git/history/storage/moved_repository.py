@@ -12,7 +12,7 @@ from contextlib import closing, suppress
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
-from synapse_git.history.storage import location
+from synapse_git.history.storage import location, migrations
 from synapse_git.history.storage.store import HistoryDamaged, Store
 
 _KIND = "repository"
@@ -41,6 +41,7 @@ def _open(env: Mapping[str, str], common_dir: str, identity: str) -> Store:
                     _move_worktrees(store, os.path.dirname(old_common_dir), os.path.dirname(common_dir))
                 for key, value in facts.items():
                     store.put_fact(_KIND, key, value)
+        migrations.import_folders(store, common_dir)
     except CheckoutError:
         store.close()
         raise

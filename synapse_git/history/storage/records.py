@@ -168,6 +168,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
         partly_undone_turns: used instead of ``undone_turns`` if the undo removed only some of the turns' changes from
             this file. It has the numbers of the turns.
         unstaged: true if an undo has also removed the change from the index.
+        pinned: true if the entry does not expire until ``before`` has been recovered.
     """
 
     at: float
@@ -202,6 +203,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     by_hooks: bool = False
     partly_undone_turns: tuple[int, ...] = ()
     unstaged: bool = False
+    pinned: bool = False
 
     @property
     def kind(self) -> EntryKind:

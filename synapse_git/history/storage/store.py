@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-from synapse_git.history.storage import location
-from synapse_git.history.storage.blobs import Blobs
+from synapse_git.history.storage import migrations
 from synapse_git.history.storage.database import HistoryError
 from synapse_git.history.storage.queries.connection import HistoryDamaged
-from synapse_git.history.storage.queries.entries import EntryQueries, Status, Stored
-from synapse_git.history.storage.queries.expiry import ExpiryQueries
-from synapse_git.history.storage.queries.facts import FactQueries
-from synapse_git.history.storage.queries.files import FileQueries, FileSet
-from synapse_git.history.storage.queries.periods import PeriodQueries
-from synapse_git.history.storage.queries.worktrees import Worktree, WorktreeQueries
+from synapse_git.history.storage.queries.entries import Status, Stored
+from synapse_git.history.storage.queries.files import FileSet
+from synapse_git.history.storage.queries.tables import Tables
+from synapse_git.history.storage.queries.worktrees import Worktree
 
 __all__ = ["FileSet", "HistoryDamaged", "HistoryError", "Status", "Store", "Stored", "Worktree"]
 
 
-class Store(WorktreeQueries, FileQueries, EntryQueries, FactQueries, PeriodQueries, ExpiryQueries):
+class Store(Tables):
     """The edit history of one repository. It offers the queries for all tables on one connection.
 
     ``blobs`` holds the file contents that the rows refer to. A store is safe to use from several threads and processes.
@@ -25,5 +22,9 @@ class Store(WorktreeQueries, FileQueries, EntryQueries, FactQueries, PeriodQueri
 
     def __init__(self, folder: str) -> None:
         """Open or create the history in ``folder``. A history that is too damaged to open is moved aside."""
-        self.blobs = Blobs(f"{folder}/{location.OBJECTS}")
         super().__init__(folder)
+        try:
+            migrations.convert_records(self)
+        except HistoryDamaged:
+            self.close()
+            raise

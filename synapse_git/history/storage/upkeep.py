@@ -91,7 +91,10 @@ def thin(store: Store, now: float | None = None, max_bytes: int = _THINNED_BYTES
     """
     now = now or time.time()
     oldest = now - HISTORY_RETENTION_SECONDS
-    _delete_in_batches(store, [*map(Dropped, store.ids_of_entries_before(oldest))])
+    pinned = {stored.id for stored in store.prepended_entries() if stored.status and stored.entry.pinned}
+    _delete_in_batches(
+        store, [Dropped(number) for number in store.ids_of_entries_before(oldest) if number not in pinned]
+    )
     _drop_removed_worktrees(store)
     _delete_in_batches(store, list(thinning.superfluous(store.all_entries(), turns.by_agent(store), now)))
     sizes = store.blobs.sizes()

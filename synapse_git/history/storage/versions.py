@@ -1,4 +1,4 @@
-"""Present earlier contents of files as `Version` objects, from the edit history or from earlier releases.
+"""Present earlier contents of files as `Version` objects, from the entries of the edit history.
 
 A "loss" is a change that removed somebody's uncommitted changes, which survive nowhere else. A "removal" is a change
 that deleted, reset or overwrote a file, whether or not that was a loss.
@@ -9,14 +9,12 @@ from __future__ import annotations
 import os
 import stat
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.base.files import open_file
 from synapse_git.history.lines.writers import YOU, names
-from synapse_git.history.storage import quarantine
 from synapse_git.history.storage.blobs import blob_id, stream_id
 from synapse_git.history.storage.records import Copy, Entry
 from synapse_git.history.storage.store import Store, Stored
@@ -27,7 +25,7 @@ class Version(NamedTuple):
 
     Attributes:
         load: returns the content, or None if it is not available.
-        stored: the history entry that replaced this version, if the version comes from the history.
+        stored: the history entry that replaced this version, if the version is listed as lost or removed.
         steps: all entries that belong to that loss, oldest first.
         base: HEAD's version before the loss, in the form of `FileState.base`.
         replaces: if not None, this version may be written only over the content with this id. '' means no file.
@@ -161,15 +159,6 @@ def recorded(store: Store, entries: Iterable[Stored], now: float) -> Iterator[Ve
                 until, reason = (ended_by.at, _reason(ended_by)) if ended_by else (now, "")
                 load = partial(store.blobs.get, copy.blob)
                 yield Version(roots[stored.worktree], stored.path, copy, until, entry.branch, reason, load)
-
-
-def quarantined(common_dir: str) -> Iterator[Version]:
-    for entry in quarantine.with_content(common_dir):
-        with suppress(OSError):
-            content = entry.content()
-            copy = Copy(stat.S_IFREG | entry.mode, len(content), blob_id(content), entry.at)
-            reason = f"quarantined, written by {entry.writer or 'unknown'}"
-            yield Version(os.path.realpath(entry.root), entry.path, copy, entry.at, "", reason, entry.content)
 
 
 def _is_generated(entry: Entry) -> bool:

@@ -297,6 +297,7 @@ def test_turns_from_release_0_3_0_are_shown_and_numbering_continues(repo):
     assert [(row["turn"], row["prompt"]) for row in listed(repo, "ana")] == [(1, ""), (2, ""), (3, ""), (4, "Go on")]
     assert shown(repo, "--turn", "1") == ["-line 2", "+cart"]
     assert shown(repo, "--turn", "2") == SECOND_TURN
+    assert repo.with_recorder(lambda recorder: recorder.store.facts("turns")) == {}
 
 
 def test_each_turn_of_codex_has_its_prompt_until_show_task_is_off(box):

@@ -12,6 +12,7 @@ from tests.support.waiting import until
 
 pytestmark = pytest.mark.hub
 
+_INSTALL = "synapse-git install && synapse-git agents install claude --user"
 _KEEP = "import os; from synapse_git import backups; backups.keep_copy(os.getcwd(), os.getcwd() + '/.git', 'a test')"
 
 
@@ -26,7 +27,7 @@ def upgraded(tmp_path_factory):
     with Box(root) as box:
         program.activate(box)
         box.cwd = box.init()
-        box.done("sh", "-c", "synapse-git install && synapse-git agents install claude --user")
+        box.done("sh", "-c", _INSTALL)
         box.write("src/b.py", "by hand\n")
         path = str(box.cwd / "src/a.py")
         agent = SimulatedAgent(box, session="s1", route=InstalledHooks)
@@ -41,6 +42,7 @@ def upgraded(tmp_path_factory):
         until(lambda: owners.exists() and "src/a.py" in owners.read_text())
         box.stop_hub()
         program.upgrade()
+        box.done("sh", "-c", _INSTALL)
         yield box
 
 
@@ -50,13 +52,9 @@ def test_each_uncommitted_file_keeps_its_owner(upgraded):
     assert not agent.begin_command("git checkout src/a.py").refusal
 
 
-def test_old_copies_can_be_recovered_and_are_not_modified(upgraded):
+def test_old_copies_can_be_recovered(upgraded):
     box = upgraded
-    store = box.cwd / ".git/synapse/copies"
-    before = picture(store)
     assert lost(box).keys() == {"run.sh", "docs/guide.md"}
     box.done("synapse-git", "recover", ".")
     assert picture(box.cwd)["run.sh"] == ("755", "precious\n")
     assert (box.cwd / "docs/guide.md").read_text() == "unfinished\n"
-    assert f"rm -rf {store}" in box.done("synapse-git", "recover", "--forget", "run.sh")
-    assert picture(store) == before

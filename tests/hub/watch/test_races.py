@@ -17,7 +17,6 @@ from synapse_git.history.lines.writers import names
 from synapse_git.history.recording.checkout import reading
 from synapse_git.history.recovery.recover import Archive
 from synapse_git.repo import checkout
-from synapse_hub.watch.earlier_owners import EarlierOwners
 from synapse_hub.watch.repository_history import RepositoryHistory
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 from tests.history.in_process import store_of
@@ -35,8 +34,7 @@ class Hubless:
 
     def start(self):
         self.store = store_of(self.box.env, self.box.cwd).thing
-        earlier = EarlierOwners(str(self.box.home))
-        self.history = RepositoryHistory(f"{self.box.cwd}/.git", self.store, earlier, lambda *_: True)
+        self.history = RepositoryHistory(f"{self.box.cwd}/.git", self.store, lambda *_: True)
         self.checkout = self.history.checkout(checkout.find(str(self.box.cwd), self.box.env))
         self.sync()
 

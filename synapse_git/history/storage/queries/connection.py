@@ -111,6 +111,11 @@ class Connection:
         if verdict != "ok":
             raise self._handle_damage("it fails SQLite's quick_check")
 
+    def sync(self) -> None:
+        """Flush the committed transactions to disk, so that they also survive a power cut."""
+        with self._errors(), open(f"{self.folder}/{location.DATABASE}-wal", "rb") as log:
+            os.fsync(log.fileno())
+
     def erase_deleted_rows(self) -> bool:
         """Erase the remains of deleted rows from SQLite's free pages and write-ahead log.
 

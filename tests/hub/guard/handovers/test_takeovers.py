@@ -145,6 +145,7 @@ def test_a_handoff_made_by_an_older_release_survives_the_upgrade(box, tmp_path):
     giver.run("synapse-git claim src -t basket && synapse-git handoff claude-2 -t basket")
     box.stop_hub()
     program.upgrade()
+    box.done("sh", "-c", "synapse-git install && synapse-git agents install claude --user")
     assert box.synapse("status", "basket", "--json").json()["givers"][0]["owner"] == "claude-1"
     taker.run("synapse-git release basket && synapse-git commit -m basket")
     assert uncommitted(box) == []

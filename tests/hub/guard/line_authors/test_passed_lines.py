@@ -69,7 +69,7 @@ def test_a_successor_is_notified_of_an_undo_and_its_redo(box, repo, claude):
     until(lambda: "basket.txt are back" in second.heard_by_next_call())
 
 
-def test_sessions_and_turns_of_0_11_survive_an_upgrade_under_a_running_hub(box, tmp_path):
+def test_sessions_and_turns_of_0_11_survive_an_upgrade(box, tmp_path):
     program = Installation(tmp_path / "program", "c3ee286")
     program.activate(box)
     box.cwd = box.init()
@@ -89,10 +89,10 @@ def test_sessions_and_turns_of_0_11_survive_an_upgrade_under_a_running_hub(box, 
     with taker.calling("Bash", command="claude -p describe"):
         delegate = start(taker.route.below)
         delegate.write("guide.txt")
+        box.stop_hub()
         program.upgrade()
+        box.done("sh", "-c", "synapse-git install && synapse-git agents install claude --user")
         assert files_by_writer(box)["claude-2"] == ["basket.txt"]
-        box.stop_hub()  # from here on, answers can only come from the new code
-        box.done("synapse-git", "agents", "install", "claude", "--user")
         delegate.exit()
     taker.event("Stop")
     assert files_by_writer(box) == {"claude-2": ["basket.txt", "guide.txt"], "run-job": ["src/half.txt"]}
