@@ -20,9 +20,9 @@ class Store(Tables):
     Every method may raise `HistoryError`.
     """
 
-    def __init__(self, folder: str) -> None:
-        """Open or create the history in ``folder``. A history that is too damaged to open is moved aside."""
-        super().__init__(folder)
+    def _open(self) -> None:
+        """Open or create the history, and migrate it. The constructor moves a damaged one aside, and tries again."""
+        super()._open()
         try:
             migrations.convert_records(self)
         except HistoryDamaged:
