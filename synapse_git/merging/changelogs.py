@@ -14,6 +14,7 @@ from dataclasses import replace
 from itertools import takewhile
 from typing import TypeVar
 
+from synapse_git.base import content_kinds
 from synapse_git.history.lines import line_matching
 from synapse_git.merging import changelog_sections, hunks
 from synapse_git.merging.changelog_sections import BULLET, LogSection
@@ -41,7 +42,7 @@ def merge(base: bytes, ours: bytes, theirs: bytes) -> bytes | None:
     Changes may be adjacent, and two additions at one position are both kept. A heading that both sides add is kept once
     if it has no version number, or says "unreleased". Otherwise that heading is a conflict.
     """
-    if any(b"\0" in content for content in (base, ours, theirs)):
+    if not all(map(content_kinds.is_text, (base, ours, theirs))):
         return None
     versions = _parse(base, ours, theirs)
     try:

@@ -16,7 +16,7 @@ from contextlib import closing, suppress
 from enum import IntEnum
 from typing import NamedTuple
 
-from synapse_git.base import package_managers
+from synapse_git.base import content_kinds, package_managers
 from synapse_git.merging import hunks, main_log
 from synapse_git.merging.hunks import Hunk
 from synapse_git.repo import git
@@ -158,7 +158,7 @@ class _Comparison:
             return b""
         with suppress(git.GitFailed):  # in a partial clone, an older Git exits at a missing object
             content = self._objects.read(entry.id, _MAX_READ_BYTES) if stat.S_ISREG(entry.mode) else None
-            if content is not None and b"\0" not in content:
+            if content_kinds.is_text(content):
                 return content
         return None
 

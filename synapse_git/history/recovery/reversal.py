@@ -22,7 +22,7 @@ from itertools import islice
 
 from msgspec.structs import replace
 
-from synapse_git.base import files
+from synapse_git.base import content_kinds, files
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.recording.checkout.reading import has_content
@@ -127,7 +127,7 @@ class Reversals:
         before = lost.load()
         if before is None:
             raise CheckoutError("its copy is damaged or was erased")
-        if b"\0" in before or b"\0" in current:
+        if not content_kinds.is_text(before) or not content_kinds.is_text(current):
             return None
         if self._is_template(lost, current):
             is_env_file = "env" in lost.path.rpartition("/")[2].split(".")
@@ -211,7 +211,7 @@ def _holds_nothing_new(lost: Version, on_disk: PathSnapshot, current: bytes | No
         if _only_reverted(lost):
             return True
         # An untracked binary file or a link has no lines to keep.
-        is_untracked_data = not lost.base and (current is None or b"\0" in current)
+        is_untracked_data = not lost.base and not content_kinds.is_text(current)
         is_written_by_loss = not _has_head_moved(lost) and not lost.steps[-1].entry.late
         return is_written_by_loss and (is_untracked_data or not on_disk.size)
     # The file was written again after the loss. It still has nothing new if Git has only restored the committed version
