@@ -36,8 +36,8 @@ def test_a_broadcast_reaches_only_its_project(box, elsewhere):
     near, far = at_work(box, "work"), at_work(box, "work", elsewhere)
     box.synapse("send", "Acme has cancelled")
     assert "Acme" in near.heard_by_next_call() and "Acme" in box.synapse("inbox", "--agent", "ben").out
-    for command in ("true", "synapse-git inbox", "synapse-git log", "synapse-git status", "synapse-git ack"):
-        text = far.run(command).text
+    for command in ("inbox", "log", "log --all", "status", "ack"):
+        text = far.run(f"synapse-git {command}").text
         assert "Acme" not in text and "unread" not in text
 
 
@@ -87,6 +87,14 @@ def test_diff_shows_an_agent_a_secret_that_it_names_or_that_git_tracks(box, repo
     assert ".env" in agent.run("synapse-git diff --stat").result.out
     box.done("git", "add", ".env")
     assert "glacier" in agent.run("synapse-git diff").text
+
+
+def test_an_undos_preview_shows_no_untracked_secret(box, repo):
+    agent = at_work(box, "work")
+    box.write(".env", "PASSWORD=glacier\n")
+    box.write("notes.txt", "ask the bank\n")
+    text = agent.run("synapse-git undo --dry-run you").text
+    assert "ask the bank" in text and ".env" in text and "glacier" not in text
 
 
 def test_a_lock_names_only_its_program(box, repo):

@@ -71,9 +71,10 @@ class WantedFiles:
             output.message(f"Left out (untracked, and named like a secret): {output.listed(sorted(self._secret))}")
 
     def _is_untracked_secret(self, root: str, path: str) -> bool:
-        from synapse_git.merging import secret_files  # slow to load, and the user's own `diff` does not need it
+        # Slow to load, and the user's own `diff` does not need it.
+        from synapse_git.history.storage.secret_names import is_named_like_secret
 
-        if not secret_files.is_named_like_secret(path):
+        if not is_named_like_secret(path):
             return False
         with_tree = [f"--with-tree={self._commit}"] if self._commit else []
         # Git exits with 128 if the turn's checkout has been removed.

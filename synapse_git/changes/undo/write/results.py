@@ -19,6 +19,7 @@ from synapse_git.changes.undo.request import (
 from synapse_git.changes.undo.write.preparing import FileWrite
 from synapse_git.history.recording.checkout.reading import has_content
 from synapse_git.history.storage.records import Copy
+from synapse_git.history.storage.secret_names import is_named_like_secret
 from synapse_git.repo import refs
 
 
@@ -32,7 +33,7 @@ def done(work: Work, writes: Sequence[FileWrite], plan: Plan) -> list[Done]:
 
 
 def preview(work: Work, writes: Sequence[FileWrite], plan: Plan) -> Preview:
-    """Describe what the writes would do, with a patch. Ignored files may hold secrets, so the patch omits them."""
+    """Describe what the writes would do, with a patch. It omits ignored files, and new ones that may be secret."""
     done, old_and_new, head = [], {}, refs.head(work.tree.git_dir)
     ignored = work.tree.ignored([write.step.path for write in writes if write.step.state is None])
     for step, _, copy, target, _ in sorted(writes, key=lambda write: write.step.path):
@@ -44,7 +45,8 @@ def preview(work: Work, writes: Sequence[FileWrite], plan: Plan) -> Preview:
             result = "restored"
         done.append(_done(plan, step, result if target.mode else "deleted", copy))
         # Also omit the files marked assume-unchanged or skip-worktree, and those whose current content was not kept.
-        if not is_ignored and not work.is_hidden(step.path) and (current := undo_steps.load(work, copy)):
+        may_be_secret = is_ignored or (not base and is_named_like_secret(step.path))
+        if not may_be_secret and not work.is_hidden(step.path) and (current := undo_steps.load(work, copy)):
             old_and_new[step.path] = current, target
     return Preview(done, patches.between(work.tree, old_and_new, patches.TO_READ))
 

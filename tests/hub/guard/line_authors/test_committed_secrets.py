@@ -48,13 +48,21 @@ def test_a_pasted_key_is_committed_only_with_approval(box, agent, command):
     assert KEY in history(box)
 
 
-def test_the_advised_commit_has_the_agents_placeholder(box, agent):
+@pytest.mark.parametrize("command", ["synapse-git commit -m client", "git add client.py && git commit -m client"])
+def test_the_advised_commit_has_the_agents_placeholder(box, agent, command):
     save(box, agent, "client.py", CLIENT.replace("fill me in", KEY))
-    refused = agent.run("synapse-git commit -m client", check=False)
+    refused = agent.run(command, check=False)
     (advice,) = [line.partition(":  ")[2] for line in refused.text.splitlines() if "--no-corrections" in line]
     agent.run(advice)
     assert box.run("git", "show", "HEAD:client.py").out == CLIENT
     assert KEY in (box.cwd / "client.py").read_text()
+
+
+def test_a_key_stays_the_users_if_the_agent_rewrites_its_line(box, agent):
+    save(box, agent, "client.py", CLIENT.replace("fill me in", KEY))
+    agent.edit("client.py", "API_KEY", "SHOP_API_KEY")
+    assert ASKED in agent.run("git add client.py && git commit -qm client", check=False).text
+    assert KEY not in history(box)
 
 
 def test_a_corrected_word_needs_no_approval(box, agent):
@@ -86,7 +94,7 @@ def test_a_key_that_is_already_committed_needs_no_approval(box, agent):
         ("deploy/Server.KEY", "\0binary", True),
         ("notes.txt", f"the key\r\nis {KEY}\r\n", True),
         (".env.example", "PASSWORD=\n", False),
-        ("secret_santa.py", "NAMES = []\n", False),
+        ("credentials.py", "NAMES = []\n", False),
     ],
 )
 def test_a_new_file_of_the_user_that_the_agent_names(box, agent, path, text, is_asked):

@@ -103,6 +103,16 @@ def test_a_commit_that_is_on_another_remote_branch_needs_no_approval(box, ana):
     assert "fix" in published(box)
 
 
+def test_a_pick_of_an_amended_and_pushed_commit_needs_no_approval(box, ana):
+    ana.event("UserPromptSubmit", prompt="reword it, and push")
+    ana.run("git commit -q --amend -m reworded && git push -q")
+    ana.event("Stop")
+    ben = SimulatedAgent.started(box)
+    ben.run("git switch -q -c release HEAD~1 && git cherry-pick -x main")
+    ben.run("git push -q origin release")
+    assert published(box).count("reworded") == 2
+
+
 def test_a_dry_run_and_a_branch_without_the_commit_need_no_approval(box, ben):
     ben.run("git push -q --dry-run")
     ben.run("git branch other origin/main && git push -q origin other")
