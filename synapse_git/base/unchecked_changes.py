@@ -7,9 +7,6 @@ no verdict, for example because it is offline, the change is allowed with a warn
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
-
 from synapse_git.base import texts
 
 REASONS = ("OWNER_UNREACHABLE", "NOT_AUTHORISED", "UNGOVERNED", "EXPIRED", "JOURNAL_UNAVAILABLE", "QUOTA_EXCEEDED")
@@ -23,11 +20,26 @@ _OWNER_DOWN = "synapse.guard.ownerDown = warn, and "
 _HUB_DOWN = "synapse.guard.hubDown = warn, and "
 
 
-def advice(problem: Mapping[str, Any]) -> str:
+def apply_owner_down(setting: str, cause: str) -> str:
+    """Apply ``synapse.guard.ownerDown`` to a change that the owner has not checked because of ``cause``.
+
+    Return the text of the refusal, or '' if the change may go on with a warning.
+    """
+    if setting == "warn":
+        return ""
+    return f"{cause}. The setting synapse.guard.ownerDown forbids changes that the owner has not checked"
+
+
+def advice(reason: str, fix: str) -> str:
     """Return the advice for a missing verdict. The change was allowed, so the advice is never to retry it."""
-    if problem["reason"] in ("OWNER_UNREACHABLE", "QUOTA_EXCEEDED"):
+    if reason in ("OWNER_UNREACHABLE", "QUOTA_EXCEEDED"):
         return SEE_STATUS
-    return texts.safe(problem.get("fix", ""), most=None) or SEE_STATUS
+    return texts.safe(fix, most=None) or SEE_STATUS
+
+
+def unconfirmed(reason: str, detail: str, fix: str) -> dict[str, str]:
+    """Return the fields that mark a verdict as not confirmed by the owner, given the error that was in the way."""
+    return {"unconfirmed": detail, "unconfirmed_reason": reason, "unconfirmed_fix": advice(reason, fix)}
 
 
 def reason_text(reason: str) -> str:

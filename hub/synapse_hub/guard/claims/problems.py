@@ -21,9 +21,8 @@ _BY_POLICY = "by_policy"
 
 
 def by_policy(problem: Problem) -> Problem:
-    """Turn a missing verdict into the refusal that ``synapse.guard.ownerDown`` asks for."""
-    detail = f"{problem['detail']}. The setting synapse.guard.ownerDown forbids changes while the owner is down"
-    return problem | {"detail": detail, _BY_POLICY: True}
+    """Mark a missing verdict as the definite refusal that ``synapse.guard.ownerDown`` has made of it."""
+    return problem | {_BY_POLICY: True}
 
 
 def lacks_verdict(problem: Mapping[str, Any]) -> bool:
