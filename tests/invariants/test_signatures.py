@@ -23,8 +23,8 @@ from synapse_git.base import constants
 from synapse_git.base.constants import DEFAULT_MESSAGE_AUTH_FUTURE_SKEW_SECONDS as AHEAD_S
 from synapse_git.base.constants import DEFAULT_MESSAGE_AUTH_WINDOW_SECONDS as WINDOW_S
 from synapse_hub.core.refusals import Refusal
-from synapse_hub.team import signatures
-from synapse_hub.team.signatures import SeenNonces, SignedRequest, Signer, verify
+from synapse_hub.peers import signatures
+from synapse_hub.peers.signatures import SeenNonces, SignedRequest, Signer, verify
 
 KEY = Ed25519PrivateKey.generate()
 BODY = b'{"task_id": "t"}'

@@ -32,7 +32,7 @@ _RUN = ["run", "--detach"]
 _ON_JOURNAL = ("verify", "export", "import", "share", "standby")
 # Modules that a hub imports only when it needs them, most of them when it first talks to another hub.
 _LOADED_LATE = (
-    *("synapse_hub.team.identity", "synapse_hub.team.standby_hubs", "httpx", "httpcore", "anyio._backends._asyncio"),
+    *("synapse_hub.peers.identity", "synapse_hub.peers.standby_hubs", "httpx", "httpcore", "anyio._backends._asyncio"),
     *("platformdirs", "uvicorn.lifespan.off", "uvicorn.protocols.websockets.auto"),
     *("synapse_hub.watch.inotify_events", "encodings.ascii", "encodings.idna", "encodings.utf_8_sig"),
 )

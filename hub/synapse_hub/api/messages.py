@@ -21,10 +21,10 @@ from synapse_hub.core import notices
 from synapse_hub.core.commands import SendMessage
 from synapse_hub.core.messages import offer_document
 from synapse_hub.core.refusals import Rejected
+from synapse_hub.peers import dismissal
 from synapse_hub.service.fields import agent_name
 from synapse_hub.service.recipients import addressee, host_of, may_be_misdirected, suggestions
 from synapse_hub.service.services import Services
-from synapse_hub.team import dismissal
 
 # ---- messages ----
 

@@ -14,8 +14,8 @@ from starlette.responses import Response, StreamingResponse
 from synapse_git import __version__
 from synapse_git.base.constants import WIRE_PROTOCOL_VERSION
 from synapse_hub.core.refusals import Refusal
+from synapse_hub.peers.peer_client import Reply
 from synapse_hub.service.problems import problem_document
-from synapse_hub.team.peer_client import Reply
 from synapse_hub.writer import Answered, Hub
 
 PROBLEM_TYPE = "application/problem+json"

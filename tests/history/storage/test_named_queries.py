@@ -11,7 +11,7 @@ MAY_HOLD_SQL = (
     "synapse_git/history/storage/queries/",
     # These use the journal, which is another database.
     "hub/synapse_hub/journal/",
-    "hub/synapse_hub/team/standby_hubs.py",
+    "hub/synapse_hub/peers/standby_hubs.py",
     # These copy and check a project's own databases.
     "synapse_git/isolation/files/databases.py",
     "synapse_git/history/recovery/databases.py",

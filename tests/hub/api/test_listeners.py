@@ -24,8 +24,8 @@ from synapse_git.base.constants import MAX_FRAME_BYTES
 from synapse_git.client import hub_client
 from synapse_hub import hub_config
 from synapse_hub.hub_config import HubFile, ListenAddress, Peer
-from synapse_hub.team.identity import Identity
-from synapse_hub.team.signatures import SignedRequest, Signer
+from synapse_hub.peers.identity import Identity
+from synapse_hub.peers.signatures import SignedRequest, Signer
 from tests.support.box import Box
 
 PEER = Ed25519PrivateKey.generate()

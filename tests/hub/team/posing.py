@@ -1,9 +1,9 @@
 """Send requests in the name of a test's own member, with the key in its state directory."""
 
 from synapse_hub import hub_config
-from synapse_hub.team.identity import load_identity
-from synapse_hub.team.peer_client import PeerClient
-from synapse_hub.team.signatures import Signer
+from synapse_hub.peers.identity import load_identity
+from synapse_hub.peers.peer_client import PeerClient
+from synapse_hub.peers.signatures import Signer
 
 
 class _NoJournal:

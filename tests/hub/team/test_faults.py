@@ -18,9 +18,9 @@ import httpx
 import pytest
 
 from synapse_hub import hub_config
-from synapse_hub.team.identity import load_identity
-from synapse_hub.team.peer_client import client_context
-from synapse_hub.team.signatures import SignedRequest, Signer
+from synapse_hub.peers.identity import load_identity
+from synapse_hub.peers.peer_client import client_context
+from synapse_hub.peers.signatures import SignedRequest, Signer
 from tests.faults.scale import long_only
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, heard, join, origin, start_team
 from tests.hub.team.proxy import Proxy

@@ -14,12 +14,12 @@ import pytest
 from synapse_hub.core.commands import Acknowledge, SaveCheckpoint, SendMessage, UpdateTask
 from synapse_hub.hub_config import HubFile, Namespace, Peer
 from synapse_hub.journal.sqlite_store import open_reader, read
-from synapse_hub.team.feed import Feed
-from synapse_hub.team.feed_client import FeedReader
-from synapse_hub.team.feed_lines import AnyLine, Claimed, FeedMessage, FeedStart, UpTo, decode_line
-from synapse_hub.team.lease_cache import ClockReading, OwnerClaims
-from synapse_hub.team.membership import Membership
-from synapse_hub.team.outline_board import OutlineBoard
+from synapse_hub.peers.feed import Feed
+from synapse_hub.peers.feed_client import FeedReader
+from synapse_hub.peers.feed_lines import AnyLine, Claimed, FeedMessage, FeedStart, UpTo, decode_line
+from synapse_hub.peers.lease_cache import ClockReading, OwnerClaims
+from synapse_hub.peers.membership import Membership
+from synapse_hub.peers.outline_board import OutlineBoard
 from tests.hub.services import Rig, give, running, take
 
 SHARED = "acme/api"

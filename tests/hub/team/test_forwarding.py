@@ -18,9 +18,9 @@ from synapse_hub.core import refusals
 from synapse_hub.core.commands import RecordEvent, ReleaseClaim
 from synapse_hub.core.events import OwnershipContested
 from synapse_hub.hub_config import HubFile, Namespace
-from synapse_hub.team.forwarding import RequestOrder
-from synapse_hub.team.peer_client import Reply
-from synapse_hub.team.signatures import SignedRequest, Signer
+from synapse_hub.peers.forwarding import RequestOrder
+from synapse_hub.peers.peer_client import Reply
+from synapse_hub.peers.signatures import SignedRequest, Signer
 from tests.hub.team.two_hubs import NAMESPACE, WALL, Pair, Way, pair
 
 

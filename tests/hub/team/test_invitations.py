@@ -6,7 +6,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from synapse_hub.team.invitations import FILE, Invitations, OpenInvitation, read_token
+from synapse_hub.peers.invitations import FILE, Invitations, OpenInvitation, read_token
 from tests.hub.team.hosts import NAMESPACE, Host, invite, join, start_team
 
 pytestmark = pytest.mark.hub

@@ -25,8 +25,8 @@ from synapse_hub.core.events import NamespaceGoverned, OwnershipContested, Owner
 from synapse_hub.core.refusals import Decided, Refusal
 from synapse_hub.core.state import State, apply_all
 from synapse_hub.journal.rows_and_snapshots import capture, restore
-from synapse_hub.team import lease_cache
-from synapse_hub.team.lease_cache import CachedClaim, ClaimIndex, ClockReading, OwnerClaims, OwnerClock, claim_of
+from synapse_hub.peers import lease_cache
+from synapse_hub.peers.lease_cache import CachedClaim, ClaimIndex, ClockReading, OwnerClaims, OwnerClock, claim_of
 from tests.hub.services import FakeClock, running, take
 
 NOW = 1_000_000.0

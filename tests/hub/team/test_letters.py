@@ -10,7 +10,7 @@ import msgspec
 
 from synapse_hub.core.commands import Acknowledge
 from synapse_hub.journal.rows_and_snapshots import capture, restore
-from synapse_hub.team.feed_lines import FeedMessage, FeedStart, UpTo
+from synapse_hub.peers.feed_lines import FeedMessage, FeedStart, UpTo
 from tests.hub.team.two_hubs import NAMESPACE, Pair, Side, pair
 
 LETTER = FeedMessage(seq=7, sender="a/ana", to="ben", body="yours")

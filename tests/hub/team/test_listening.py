@@ -15,8 +15,8 @@ from synapse_hub.api.app import make_app
 from synapse_hub.api.listeners import Listening
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.hub_config import HubFile, ListenAddress
+from synapse_hub.peers.membership import Membership
 from synapse_hub.service.services import Services
-from synapse_hub.team.membership import Membership
 from tests.hub.services import FakeClock, Rig, running
 
 

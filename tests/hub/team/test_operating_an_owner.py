@@ -17,7 +17,7 @@ from synapse_git.base import hub_process
 from synapse_hub import hub_config
 from synapse_hub.hub_config import HubFile, Namespace
 from synapse_hub.journal.export_and_repair import ArchiveError
-from synapse_hub.team import backup, identity
+from synapse_hub.peers import backup, identity
 from tests.faults.scale import variants
 from tests.hub.services import FakeClock, running, take
 from tests.hub.team.hosts import NAMESPACE, Host, free_port, invite, join, origin

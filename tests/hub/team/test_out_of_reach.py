@@ -48,7 +48,7 @@ def test_an_answer_from_the_owner_ends_the_wait_before_reconnecting(tmp_path, mo
         await asyncio.wait_for(follower.tried.wait(), PROMPTLY_S)
         following.cancel()
 
-    monkeypatch.setattr("synapse_hub.team.feed_client.random.uniform", lambda *_: 3600)  # stretches the wait
+    monkeypatch.setattr("synapse_hub.peers.feed_client.random.uniform", lambda *_: 3600)  # stretches the wait
     with two_hubs.pair(tmp_path) as team:
         asyncio.run(play(team))
 

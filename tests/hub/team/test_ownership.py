@@ -13,7 +13,7 @@ from synapse_git.repo.checkout import canonical
 from synapse_hub.core.namespace_owners import Governed, Team
 from synapse_hub.core.persistent_map import Map
 from synapse_hub.hub_config import HubFile, Namespace, Peer
-from synapse_hub.team.membership import Names, owner_of
+from synapse_hub.peers.membership import Names, owner_of
 
 NAMES = ("", "local:1", "acme/api", "other")
 # What the file says of acme/api: no file, broken, nothing at all, another namespace only, this hub, a peer.

@@ -13,10 +13,10 @@ import pytest
 import uvloop
 
 from synapse_hub.hub_config import Peer
-from synapse_hub.team.identity import Identity, load_identity
-from synapse_hub.team.peer_client import PeerClient, Unreachable
-from synapse_hub.team.rollback_check import RollbackCheck
-from synapse_hub.team.signatures import Signer
+from synapse_hub.peers.identity import Identity, load_identity
+from synapse_hub.peers.peer_client import PeerClient, Unreachable
+from synapse_hub.peers.rollback_check import RollbackCheck
+from synapse_hub.peers.signatures import Signer
 
 OK = b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}"
 

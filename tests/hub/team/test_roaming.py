@@ -24,7 +24,7 @@ def test_after_two_timeouts_commits_skip_the_owner_until_a_probe_succeeds(tmp_pa
         team.way.deliver = stalled
         await team.a.claim("login", "src", agent="ana")
         with monkeypatch.context() as patch:
-            patch.setattr("synapse_hub.team.forwarding.OWNER_VERDICT_DEADLINE_SECONDS", 0.01)
+            patch.setattr("synapse_hub.peers.forwarding.OWNER_VERDICT_DEADLINE_SECONDS", 0.01)
             for _ in range(2):
                 await team.b.commits("src/a.py")
         team.way.sent.clear()

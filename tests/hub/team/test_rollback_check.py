@@ -17,8 +17,8 @@ import pytest
 
 from synapse_hub.hub_config import HubFile, Namespace
 from synapse_hub.journal import export_and_repair
-from synapse_hub.team.feed_client import Follower
-from synapse_hub.team.rollback_check import Stamp, parse
+from synapse_hub.peers.feed_client import Follower
+from synapse_hub.peers.rollback_check import Stamp, parse
 from tests.hub.services import FakeClock, running, take
 from tests.hub.team.two_hubs import NAMESPACE, Pair, Side, Way, pair
 

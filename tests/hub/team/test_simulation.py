@@ -15,9 +15,9 @@ from synapse_git.base.constants import CLOCK_DRIFT_SHARE, LEASE_CACHE_SECONDS
 from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.core.commands import ReleaseClaim, TaskCommand
 from synapse_hub.core.refusals import Decided, Outcome
-from synapse_hub.team.feed_client import Batch
-from synapse_hub.team.feed_lines import AnyLine
-from synapse_hub.team.lease_cache import ClockReading
+from synapse_hub.peers.feed_client import Batch
+from synapse_hub.peers.feed_lines import AnyLine
+from synapse_hub.peers.lease_cache import ClockReading
 from tests.faults.scale import long_only, times
 from tests.hub.team.world import NAMESPACE, Edge, Request, Turn, World, violates
 

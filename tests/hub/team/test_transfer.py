@@ -130,7 +130,7 @@ FAILURES = [
 @pytest.mark.parametrize("failure", FAILURES)
 def test_inv_mh_1_an_interrupted_transfer_is_finished_by_repeating_it(tmp_path, monkeypatch, failure):
     """Both hubs restart before the repeat. At most one grants meanwhile, and claims, checkpoints and keys survive."""
-    monkeypatch.setattr("synapse_hub.team.transfer._PAUSE_S", 0.01)
+    monkeypatch.setattr("synapse_hub.peers.transfer._PAUSE_S", 0.01)
 
     async def interrupted(a, b):
         there, _ = connect(a, b)

@@ -41,13 +41,13 @@ from synapse_hub.core.events import Event, NamespaceGoverned
 from synapse_hub.core.refusals import Decided, Outcome
 from synapse_hub.core.state import State, apply_all
 from synapse_hub.hub_config import HubFile
-from synapse_hub.team.feed import Feed
-from synapse_hub.team.feed_client import Batch, FeedCopy, FeedReader
-from synapse_hub.team.feed_lines import AnyLine, decode_line
-from synapse_hub.team.lease_cache import ClockReading, OwnerClaims, OwnerClock, claim_of
-from synapse_hub.team.membership import Names
-from synapse_hub.team.outline_board import OutlineBoard
-from synapse_hub.team.signatures import SeenNonces
+from synapse_hub.peers.feed import Feed
+from synapse_hub.peers.feed_client import Batch, FeedCopy, FeedReader
+from synapse_hub.peers.feed_lines import AnyLine, decode_line
+from synapse_hub.peers.lease_cache import ClockReading, OwnerClaims, OwnerClock, claim_of
+from synapse_hub.peers.membership import Names
+from synapse_hub.peers.outline_board import OutlineBoard
+from synapse_hub.peers.signatures import SeenNonces
 
 NAMESPACE = "acme/api"
 TASKS = ("t1", "t2")

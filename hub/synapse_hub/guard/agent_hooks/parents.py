@@ -28,7 +28,7 @@ from synapse_hub.guard.handovers.handoffs import Handoffs
 from synapse_hub.guard.sessions import delegates, terminals
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.sessions.session_ends import SessionEnds
-from synapse_hub.service.teams.machine_claims import MachineClaims
+from synapse_hub.service.team.machine_claims import MachineClaims
 
 log = logging.getLogger("synapse_hub")
 

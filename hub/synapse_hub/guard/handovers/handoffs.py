@@ -30,7 +30,7 @@ from synapse_hub.guard.line_authors import passing
 from synapse_hub.guard.line_authors.checkouts import CheckoutLookup, Checkouts
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.service.services import Services
-from synapse_hub.service.teams.claim_records import paths_of
+from synapse_hub.service.team.claim_records import paths_of
 from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 

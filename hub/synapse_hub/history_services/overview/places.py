@@ -31,9 +31,9 @@ from synapse_git.views.branch_states import BranchState
 from synapse_hub.core.claim import Claim, TreeKey
 from synapse_hub.history_services.overview.day import DayTimeline
 from synapse_hub.history_services.overview.details import CheckoutDetails, Details
+from synapse_hub.peers.lease_cache import LeaseCache
 from synapse_hub.service.checkout_memory import CheckoutMemory
 from synapse_hub.service.shown_paths import SHOWN_PATHS
-from synapse_hub.team.lease_cache import LeaseCache
 from synapse_hub.writer import Hub
 
 _RECENT_EDITS = 300

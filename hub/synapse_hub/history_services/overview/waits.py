@@ -11,9 +11,9 @@ import time
 from synapse_git.protocol.worktrees import RunningWait
 from synapse_hub.history_services.overview.day import DayTimeline, Wait
 from synapse_hub.history_services.overview.places import clock_ahead
+from synapse_hub.peers.lease_cache import LeaseCache
 from synapse_hub.service.checkout_memory import CheckoutMemory
 from synapse_hub.service.waiters import Waiters
-from synapse_hub.team.lease_cache import LeaseCache
 from synapse_hub.writer import Hub
 
 _AFTER_REFUSAL_S = 600.0

@@ -18,8 +18,8 @@ from synapse_hub.core.claim import comparable
 from synapse_hub.core.refusals import Decided
 from synapse_hub.core.state import State, with_claim
 from synapse_hub.core.verdict import Query, Verdict
+from synapse_hub.peers.owner_answers import OwnerAllowed, OwnerAnswer
 from synapse_hub.service.services import Services
-from synapse_hub.team.owner_answers import OwnerAllowed, OwnerAnswer
 
 
 def allowing_verdict() -> Decided:

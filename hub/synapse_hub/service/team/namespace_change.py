@@ -33,11 +33,11 @@ from synapse_hub.core.commands import (
 from synapse_hub.core.decide import decide
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.core.state import apply_all
+from synapse_hub.peers.forwarding import ForwardedRequest
+from synapse_hub.peers.joining import LocalRepository
 from synapse_hub.service.callers import of_user
 from synapse_hub.service.services import Services
-from synapse_hub.service.teams.claim_records import paths_of
-from synapse_hub.team.forwarding import ForwardedRequest
-from synapse_hub.team.joining import LocalRepository
+from synapse_hub.service.team.claim_records import paths_of
 
 
 def stays_on_machine(services: Services, claim: Claim, namespace: str) -> bool:

@@ -17,9 +17,9 @@ from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.core.events import ClaimGranted, Event, TaskHandedOff
 from synapse_hub.core.messages import Mail, Message
 from synapse_hub.core.state import State
-from synapse_hub.team.change_log import ChangeLog
-from synapse_hub.team.feed_lines import Claimed, FeedMessage, Freed, encode_line
-from synapse_hub.team.membership import Membership
+from synapse_hub.peers.change_log import ChangeLog
+from synapse_hub.peers.feed_lines import Claimed, FeedMessage, Freed, encode_line
+from synapse_hub.peers.membership import Membership
 
 # The log keeps this many changed tasks. A peer that is further behind gets a snapshot of all claims.
 _MAX_LOGGED = 10_000

@@ -25,7 +25,7 @@ from synapse_hub.core.commands import TakeClaim
 from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.service.callers import of_user
 from synapse_hub.service.services import Services
-from synapse_hub.service.teams import relocation
+from synapse_hub.service.team import relocation
 from synapse_hub.threads import in_own_thread
 
 

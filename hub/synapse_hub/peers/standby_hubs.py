@@ -28,7 +28,7 @@ from synapse_hub.journal import export_and_repair
 from synapse_hub.journal.journal import Journal
 from synapse_hub.journal.postgres_store import Database, PostgresStore, check_format, create_tables, holder
 from synapse_hub.journal.sqlite_store import StoreError, open_reader
-from synapse_hub.team import addresses
+from synapse_hub.peers import addresses
 
 # The names under which the team's settings and the hub's key are stored in the table `synapse_files`.
 _TEAM = "team"

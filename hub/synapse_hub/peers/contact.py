@@ -13,8 +13,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from synapse_git.base.constants import OWNER_DEADLINE_SECONDS
-from synapse_hub.team.membership import Membership
-from synapse_hub.team.peer_client import JSON, PING_ROUTE, Reply, TimedOut, Unreachable
+from synapse_hub.peers.membership import Membership
+from synapse_hub.peers.peer_client import JSON, PING_ROUTE, Reply, TimedOut, Unreachable
 
 # A failure that takes this long counts as a timeout. For example, "no route to host" can take a few seconds.
 _SLOW_FAILURE_S = 0.5

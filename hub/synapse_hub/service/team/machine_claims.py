@@ -29,11 +29,11 @@ from synapse_hub.core.automatic_claims import paths_within
 from synapse_hub.core.claim import Claim, TaskKey, TreeKey, comparable, tree_key
 from synapse_hub.core.commands import EndFinished, HandOff, ReleaseClaim, TakeClaim, TaskCommand
 from synapse_hub.core.state import State, with_claim
-from synapse_hub.service.teams import claim_records
-from synapse_hub.service.teams.claim_records import ClaimRecord, covering, narrowed, paths_of
-from synapse_hub.team.forwarding import ForwardedRequest, Forwarder
-from synapse_hub.team.lease_cache import LeaseCache
-from synapse_hub.team.membership import Membership
+from synapse_hub.peers.forwarding import ForwardedRequest, Forwarder
+from synapse_hub.peers.lease_cache import LeaseCache
+from synapse_hub.peers.membership import Membership
+from synapse_hub.service.team import claim_records
+from synapse_hub.service.team.claim_records import ClaimRecord, covering, narrowed, paths_of
 from synapse_hub.writer import Hub
 
 # How long a hook waits for the owner to confirm a release. After that, the request continues in the background.

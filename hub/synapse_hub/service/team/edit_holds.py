@@ -23,10 +23,10 @@ from synapse_hub.core.claim import Claim, comparable
 from synapse_hub.core.commands import TakeClaim
 from synapse_hub.core.foreign_edits import claims_at
 from synapse_hub.core.refusals import Decided
+from synapse_hub.peers.forwarding import ForwardedRequest
 from synapse_hub.service.callers import of_user
 from synapse_hub.service.services import Services
-from synapse_hub.service.teams.claim_records import narrowed, paths_of
-from synapse_hub.team.forwarding import ForwardedRequest
+from synapse_hub.service.team.claim_records import narrowed, paths_of
 
 
 async def move_all(services: Services) -> None:

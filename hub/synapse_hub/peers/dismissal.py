@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from synapse_git.base import texts
 from synapse_hub.core.refusals import Refusal
-from synapse_hub.team.peer_client import Reply
+from synapse_hub.peers.peer_client import Reply
 
 # Released versions have no reason code for a dismissal, and use these codes for other faults too, such as a bad
 # signature. So each entry has a reason code, and words that must occur in the refusal's detail.

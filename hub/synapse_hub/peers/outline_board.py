@@ -23,7 +23,7 @@ from synapse_git.protocol import outline
 from synapse_git.protocol.outline import MAX_BASES, MAX_PER_MACHINE, BaseTip, Machine, Outline, OutlineId
 from synapse_git.repo.branch_refs import RECENT_S
 from synapse_hub import hub_config
-from synapse_hub.team.membership import Membership
+from synapse_hub.peers.membership import Membership
 
 _MAX_MACHINES = 1000
 # A machine that has been silent for this long has missed a heartbeat.

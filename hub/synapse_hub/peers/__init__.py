@@ -1,4 +1,4 @@
-"""Connect the hubs of several machines as a team.
+"""What the hubs of a team say to each other: forwarded requests, the feed of claims, outlines and signatures.
 
 One hub, the "owner", grants all claims in a namespace (a project). The other hubs are its "members", and ask the owner.
 

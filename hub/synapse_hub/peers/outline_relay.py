@@ -19,9 +19,9 @@ import msgspec
 from synapse_git.base import texts
 from synapse_git.protocol.outline import Machine
 from synapse_hub import hub_config
-from synapse_hub.team.change_log import ChangeLog
-from synapse_hub.team.membership import Membership
-from synapse_hub.team.outline_board import OutlineBoard, Report, changed_outlines, is_heartbeat
+from synapse_hub.peers.change_log import ChangeLog
+from synapse_hub.peers.membership import Membership
+from synapse_hub.peers.outline_board import OutlineBoard, Report, changed_outlines, is_heartbeat
 
 # After this time, heartbeats go out with the next batch, which takes at most 15 s more. A machine is shown as stale
 # after 90 s.

@@ -20,11 +20,11 @@ from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import NamespaceFreed, OwnershipSettled
 from synapse_hub.core.refusals import Refusal, Rejected
 from synapse_hub.hub_config import HubFile, ListenAddress, Namespace
+from synapse_hub.peers import dismissal, joining
+from synapse_hub.peers.joining import OpenForPeers, TeamInitBody, TeamInviteBody, TeamJoinBody, TeamRemoveBody
 from synapse_hub.service.services import Services
-from synapse_hub.service.teams import running_commands, team_admission
-from synapse_hub.service.teams.namespace_change import convert, take_away, tell_of_end
-from synapse_hub.team import dismissal, joining
-from synapse_hub.team.joining import OpenForPeers, TeamInitBody, TeamInviteBody, TeamJoinBody, TeamRemoveBody
+from synapse_hub.service.team import running_commands, team_admission
+from synapse_hub.service.team.namespace_change import convert, take_away, tell_of_end
 
 
 async def init(services: Services, body: TeamInitBody, open_for_peers: OpenForPeers) -> Started:

@@ -18,11 +18,11 @@ from synapse_git.repo.checkout import canonical
 from synapse_hub.core.namespace_owners import Governed
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.hub_config import HubFile, Namespace
+from synapse_hub.peers import addresses, invitations, joining
+from synapse_hub.peers.joining import Admission, OpenForPeers, TeamAdmitBody, TeamJoinBody
+from synapse_hub.peers.peer_client import Unreachable
 from synapse_hub.service.services import Services
-from synapse_hub.service.teams import team_lifecycle
-from synapse_hub.team import addresses, invitations, joining
-from synapse_hub.team.joining import Admission, OpenForPeers, TeamAdmitBody, TeamJoinBody
-from synapse_hub.team.peer_client import Unreachable
+from synapse_hub.service.team import team_lifecycle
 
 
 async def join(services: Services, body: TeamJoinBody, open_for_peers: OpenForPeers) -> Joined:

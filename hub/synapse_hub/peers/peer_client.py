@@ -26,8 +26,8 @@ from synapse_git.base.constants import OWNER_DEADLINE_SECONDS
 from synapse_git.base.errors import REASONS
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.hub_config import Peer
-from synapse_hub.team.rollback_check import HEARD, STAMP, RollbackCheck
-from synapse_hub.team.signatures import SignedRequest, Signer
+from synapse_hub.peers.rollback_check import HEARD, STAMP, RollbackCheck
+from synapse_hub.peers.signatures import SignedRequest, Signer
 
 if TYPE_CHECKING:
     import httpx  # takes a tenth of a second, which a hub without a team saves

@@ -26,12 +26,12 @@ from synapse_git.base.constants import FEED_IDLE_SECONDS
 from synapse_hub.core.events import Event
 from synapse_hub.core.state import State
 from synapse_hub.hub_config import HubFile
-from synapse_hub.team.claim_relay import ClaimRelay
-from synapse_hub.team.feed_lines import FeedStart, Outlines, UpTo, encode_line
-from synapse_hub.team.membership import Membership
-from synapse_hub.team.outline_board import OutlineBoard
-from synapse_hub.team.outline_relay import OutlineRelay, RelayPosition
-from synapse_hub.team.pacer import Pacer
+from synapse_hub.peers.claim_relay import ClaimRelay
+from synapse_hub.peers.feed_lines import FeedStart, Outlines, UpTo, encode_line
+from synapse_hub.peers.membership import Membership
+from synapse_hub.peers.outline_board import OutlineBoard
+from synapse_hub.peers.outline_relay import OutlineRelay, RelayPosition
+from synapse_hub.peers.pacer import Pacer
 from synapse_hub.writer import Hub
 
 _PAGE_BYTES = 64 << 10

@@ -37,11 +37,11 @@ from synapse_hub.core.events import NamespaceCeded
 from synapse_hub.core.handover import Holdings, InheritNamespace, decide_inherit, holdings_of
 from synapse_hub.core.refusals import Refusal, Rejected
 from synapse_hub.hub_config import HubFile, Namespace, Peer, edits_from_peer
-from synapse_hub.team import joining
-from synapse_hub.team.feed import Feed
-from synapse_hub.team.lease_cache import LeaseCache
-from synapse_hub.team.membership import Membership, Names, convert_owners
-from synapse_hub.team.peer_client import JSON, Unreachable
+from synapse_hub.peers import joining
+from synapse_hub.peers.feed import Feed
+from synapse_hub.peers.lease_cache import LeaseCache
+from synapse_hub.peers.membership import Membership, Names, convert_owners
+from synapse_hub.peers.peer_client import JSON, Unreachable
 from synapse_hub.writer import Hub
 
 T = TypeVar("T")
@@ -58,7 +58,7 @@ log = logging.getLogger("synapse_hub")
 class TeamTransferBody(Body, frozen=True, kw_only=True):
     """The body of ``POST /v2/team/transfer``.
 
-    With ``from_dead``, the owner is gone, and the hub ``to`` takes over without it. `service.teams.takeover` does that.
+    With ``from_dead``, the owner is gone, and the hub ``to`` takes over without it. `service.team.takeover` does that.
     """
 
     namespace: str

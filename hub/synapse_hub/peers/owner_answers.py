@@ -15,8 +15,8 @@ from synapse_git.base import skew, unchecked_changes
 from synapse_hub.core import refusals
 from synapse_hub.core.refusals import Decided, Outcome, Refusal
 from synapse_hub.core.verdict import Query
-from synapse_hub.team import dismissal
-from synapse_hub.team.peer_client import NotUnderstood, Reply, Unreachable
+from synapse_hub.peers import dismissal
+from synapse_hub.peers.peer_client import NotUnderstood, Reply, Unreachable
 
 
 class OwnerAllowed(msgspec.Struct, frozen=True):

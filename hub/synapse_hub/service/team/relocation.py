@@ -25,7 +25,7 @@ from synapse_hub.core.claim import Claim
 from synapse_hub.core.commands import RegisterWorktree, SendMessage
 from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.service.services import Services
-from synapse_hub.service.teams import namespace_change
+from synapse_hub.service.team import namespace_change
 from synapse_hub.threads import in_own_thread
 
 

@@ -17,10 +17,10 @@ from synapse_git.base.constants import OWNER_VERDICT_DEADLINE_SECONDS
 from synapse_git.base.unchecked_changes import SEE_STATUS
 from synapse_git.protocol.teams import NamespaceStatus, PeerStatus, Standing, TeamProblem, TeamStatus
 from synapse_hub import hub_config
+from synapse_hub.peers import addresses, dismissal
+from synapse_hub.peers.feed_client import Follower
+from synapse_hub.peers.membership import Ownership
 from synapse_hub.service.services import Services
-from synapse_hub.team import addresses, dismissal
-from synapse_hub.team.feed_client import Follower
-from synapse_hub.team.membership import Ownership
 
 
 async def status(services: Services) -> TeamStatus:

@@ -23,7 +23,7 @@ from synapse_hub.core.grant_claim import decide_probe
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.core.state import State, with_claim
 from synapse_hub.service.services import Services
-from synapse_hub.service.teams.claim_records import narrowed, paths_of
+from synapse_hub.service.team.claim_records import narrowed, paths_of
 from synapse_hub.writer import Answered
 
 
