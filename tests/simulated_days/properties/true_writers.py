@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
@@ -275,12 +275,24 @@ def _writers(day: Day, worktree: Worktree) -> dict[str, set[str]]:
     for change in uncommitted(day, worktree):
         found[change] = {name_of(day, actor) for actor in day.facts.writers[worktree.root, change]}
     # Deleting a file also counts as removing the lines that somebody else had already taken out of it.
-    for path, held in day.oracle.files(worktree.head).items():
+    committed = day.oracle.files(worktree.head)
+    for path, held in committed.items():
         deleter = day.facts.deleters.get((worktree.root, path))
-        if deleter and path not in worktree.texts and worktree.marks.isdisjoint(held):
-            for mark in held:
+        is_deleted = path not in worktree.texts and worktree.marks.isdisjoint(held)
+        if deleter and (is_deleted or _is_left_by_a_rename(worktree, path, committed)):
+            for mark in set(held) - worktree.marks:
                 found[f"-{mark}"].add(name_of(day, deleter))
     return found
+
+
+def _is_left_by_a_rename(worktree: Worktree, path: str, committed: Mapping[str, Collection[str]]) -> bool:
+    """Return true if HEAD's lines have all left ``path``, and the file that has them now is committed too.
+
+    After ``mv a b; git commit b``, the edits in ``b`` are committed. What remains is the mover's deletion of ``a``.
+    """
+    surviving = worktree.marks.intersection(committed[path])
+    elsewhere = {mark for other, held in committed.items() if other != path for mark in held}
+    return bool(surviving) and surviving <= elsewhere and surviving.isdisjoint(worktree.files.get(path, ()))
 
 
 def name_of(day: Day, actor: Actor) -> str:
