@@ -452,6 +452,21 @@ class Work:
         states = self.store.files(self.worktree, FileSet.NOT_IGNORED)
         return self._visible({path: states[path] for path in sorted(states) if matches(path, pathspecs)})
 
+    def files_for_patch(self, pathspecs: Collection[str] = ()) -> list[FileWork]:
+        """Return `files`, for a patch of one writer's changes that must apply to HEAD.
+
+        Say Ana moves committed lines, and Ben replaces one at the new place. HEAD has that line only at the old place,
+        so Ben's patch removes it there. It would do the same if his edit had come before the move.
+        """
+        files = self.files(pathspecs)
+        shared = [line for file in files if len(file.owners) > 1 for line in file.owned.lines or ()]
+        movers = NOBODY.union(*(line.added_by for line in shared if line.is_moved))
+        states = {file.path: file.state for file in files}
+        for file in (file for file in files if file.base and file.owners & movers and file.owned.lines):
+            lines = moved_lines.removed_at_source(file.owned.lines or (), shared, movers)
+            states[file.path] = replace(file.state, ownership=Ownership.of(file.owned._replace(lines=lines)))
+        return self._visible(states) if movers else files
+
     def file(self, path: str) -> FileWork | None:
         """Return one changed file, or None if it is unchanged, ignored or hidden."""
         state = self.store.file(self.worktree, path)

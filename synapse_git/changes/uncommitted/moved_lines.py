@@ -48,6 +48,18 @@ def marked(lines: list[Line], other_files: Callable[[], Sequence[Sequence[Line]]
     return result
 
 
+def removed_at_source(lines: Sequence[Line], moved: Sequence[Line], movers: Writers) -> list[Line]:
+    """Return ``lines``. A line that ``movers`` cut here also counts as removed by whoever removed it at its new place.
+
+    ``moved`` has the lines of the files that may be that place, as `marked` returns them.
+    """
+    cut, pasted = _cut_by(movers, lines), [line for line in moved if overlap(line.added_by, movers)]
+    cut_texts, pasted_texts = [lines[index].text for index in cut], [line.first_text for line in pasted]
+    pairs = equal_blocks.pair_lines([cut_texts], [pasted_texts], equal_blocks.MIN_LINES_IN_ONE_CHANGE)
+    removers = {cut[old.row]: pasted[new.row].removed_by for old, new in pairs.items() if pasted[new.row].is_moved}
+    return [line._replace(removed_by=line.removed_by | removers.get(at, NOBODY)) for at, line in enumerate(lines)]
+
+
 def _moved_and_removed(lines: Sequence[Line], movers: Writers, other_files: Sequence[Sequence[Line]]) -> Iterator[int]:
     """Yield the indexes of the removed lines within blocks that ``movers`` cut elsewhere and pasted here."""
     pasted = [index for index, line in enumerate(lines) if overlap(line.added_by, movers)]

@@ -109,7 +109,7 @@ def _count(lines: Sequence[Line], chosen: Chosen) -> tuple[int, int]:
 def patch(store: Store, root: str, writer: str, options: Sequence[str] = patches.TO_READ) -> bytes:
     """Return a patch of one writer's changes. ``options`` are passed to `git diff-tree`. Raises: CheckoutError."""
     with opened(store, root) as work:
-        return patches.patch(work, work.files(), written_by(writer), options) if work else b""
+        return patches.patch(work, work.files_for_patch(), written_by(writer), options) if work else b""
 
 
 @contextmanager

@@ -89,7 +89,8 @@ def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: S
     pathspecs = wanted.pathspecs
     # Count the lines that have passed to another agent, as in a takeover, as that agent's.
     apply_viewpoint(context, work, writers, pathspecs)
-    changed = work.files(pathspecs)
+    # In the text for all writers, each patch builds on the earlier ones.
+    changed = work.files_for_patch(pathspecs) if writer or context.json else work.files(pathspecs)
     files = _files_of(context, work, changed, writer) if writer else changed
     files = [file for file in files if wanted(work.tree.root, file.path)]
     names = writers if writer and files else _owners_names(files)

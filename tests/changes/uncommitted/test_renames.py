@@ -159,3 +159,33 @@ def test_a_replaced_line_stays_the_editors_change_when_the_old_name_is_reused(bo
     assert "+line 2" in changed_lines(repo.synapse("diff", "ana"))
     assert repo.undo("you").left == []
     assert (repo.read("new"), repo.read("old")) == (HEAD, other)
+
+
+@pytest.mark.parametrize(
+    "moves",
+    [
+        ["git mv old new", "git mv other old"],
+        ["mv old new; mv other old"],
+        ["mv old new", "echo stub >old"],
+        ["tail -n 6 old >new; perl -ni -e 'print if $. < 7' old"],
+    ],
+)
+@pytest.mark.parametrize("replacement", ["by bob\n", ""])
+def test_the_patch_of_an_edit_in_moved_lines_removes_the_line_where_head_has_it(box, moves, replacement):
+    head = "".join(f"step_{number} = run({number})\ncheck()\n" for number in range(6))
+    repo = Recorded(box, {"old": head, "other": "cart = load(user)\ntotal = price(cart)\nprint(total)\n"})
+    for move in moves:
+        repo.run("ana", move)
+    edit = ("run(4)\ncheck()\n", f"run(4)\n{replacement}")
+    repo.edit("bob", "new", *edit)
+    box.write("../bob.patch", repo.synapse("diff", "bob"))
+    repo.git("clone", "-q", ".", "../clone")
+    repo.git("-C", "../clone", "apply", "../bob.patch")
+    assert (repo.root.parent / "clone/old").read_text() == head.replace(edit[0], "run(4)\n")
+
+
+def test_removing_a_new_line_beside_moved_lines_leaves_the_old_name_out_of_the_patch(box):
+    repo = Recorded(box, {"old": HEAD})
+    repo.run("ana", "mv old new; echo extra >>new; echo stub >old")
+    repo.edit("bob", "new", "extra\n", "by bob\n")
+    assert changed_lines(repo.synapse("diff", "bob")) == ["--- /dev/null", "+++ b/new", "+by bob"]
