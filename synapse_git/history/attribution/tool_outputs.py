@@ -27,7 +27,8 @@ _SNAPSHOTS = """
 _BY_PRODUCTS = """
     */.*cache */.*cache/* */.hypothesis/* */node_modules/* *.egg-info/* */.gradle/* /build/* */dist/* */target/*
     */.coverage */.coverage.* /coverage/* */coverage.xml */coverage*.json */coverage.txt */htmlcov/* */.nyc_output/*
-    *lcov.info */junit*.xml */test-results/* */playwright-report/* *.out *.prof *.profraw *.gcda *.pyc *.o *.class *.gen
+    *lcov.info */junit*.xml *report.xml */test-results/* */playwright-report/*
+    *.out *.prof *.profraw *.gcda *.pyc *.o *.class *.gen
 """
 
 
