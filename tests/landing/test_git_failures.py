@@ -50,7 +50,58 @@ def test_a_failed_signing_leaves_an_untouched_worktree_clean(project, behind, op
     fail_signing(project, behind, "true")
     outcome = project.outcome(*options.split(), cwd=behind)
     assert (outcome["reason"], project.status(behind)) == ("git", before)
-    assert "saved meanwhile" not in outcome["detail"]
+    assert "unfinished" not in outcome["detail"]
+    assert not project.sh(
+        "git rev-parse -q --verify CHERRY_PICK_HEAD || git rev-parse -q --verify REBASE_HEAD || :", behind
+    )
+
+
+@pytest.mark.parametrize("options", LANDINGS[1:])
+def test_edits_keep_their_place_in_the_index_when_the_landing_is_undone(project, behind, options):
+    edits = "echo idea >idea; git add -N idea; echo a >>n; git add n; echo b >>n; git mv src/a.py z; echo saved >>mine"
+    fail_signing(project, behind, edits)
+    outcome = project.outcome(*options.split(), cwd=behind)
+    assert (outcome["reason"], outcome["fix"]) == ("git", "")
+    assert project.sh("git symbolic-ref --short HEAD; git status --porcelain", behind).splitlines() == [
+        *["cart", " A idea", " M mine", "MM n", "R  src/a.py -> z"]
+    ]
+    assert project.sh("cat idea mine; tail -n 2 n", behind).split() == ["idea", "mine", "saved", "a", "b"]
+
+
+@pytest.mark.parametrize("options", LANDINGS[1:])
+@pytest.mark.parametrize(
+    ("edit", "path"),
+    [("echo kept >>theirs.big; git add -u", "theirs.big"), ("git stash pop -q", "idea")],
+    ids=["a file of main", "a popped stash"],
+)
+def test_a_landing_stays_unfinished_if_undoing_it_would_reset_an_edit(project, behind, options, edit, path):
+    project.sh("echo kept >idea; git add idea; git stash -q", behind)
+    before = project.at("cart")
+    fail_signing(project, behind, edit)
+    outcome = project.outcome(*options.split(), cwd=behind)
+    assert "unfinished" in outcome["detail"]
+    assert project.sh(f"tail -n 1 {path}", behind) == "kept"
+    project.sh(outcome["fix"].partition("resets the files: ")[2])
+    assert project.sh("git symbolic-ref --short HEAD; git status --porcelain", behind) == "cart"
+    assert project.at("cart") == before
+
+
+def test_work_that_is_staged_at_a_conflict_is_kept(project, behind):
+    project.commit("echo main >mine")
+    stage = '[ -e idea ] || [ -z "$(git ls-files -u)" ] || { echo idea >idea; git add idea; }'
+    project.box.write(".git/hooks/post-index-change", f"#!/bin/sh\n{stage}\n", cwd=project.root).chmod(0o755)
+    assert "unfinished" in project.outcome("--no-pr", cwd=behind)["detail"]
+    assert project.sh("cat idea", behind) == "idea"
+
+
+@pytest.mark.parametrize("mend", ["commit.gpgSign false", "--unset commit.gpgSign"])
+def test_the_rebase_goes_on_once_the_signing_is_turned_off(project, behind, mend):
+    commit(project, behind, "echo more >>mine", "more")
+    fail_signing(project, behind, "true")
+    assert "stopped" in rebase(project, behind)["detail"]
+    project.sh(f"git config {mend}")
+    assert rebase(project, behind)["status"] == "landed"
+    assert project.sh("git log --format=%s origin/main..cart; git status --porcelain", behind) == "more\nmine"
 
 
 def test_the_rebase_goes_on_once_the_signing_is_mended(project, behind):
@@ -60,6 +111,7 @@ def test_the_rebase_goes_on_once_the_signing_is_mended(project, behind):
     outcome = rebase(project, behind)
     assert outcome["status"] == "landed", outcome
     assert project.sh("git log --format=%B origin/main..cart; git status --porcelain", behind) == "mine"
+    assert "gpgsig" in project.sh("git cat-file commit cart")
 
 
 def test_files_are_put_back_if_git_cannot_check_out_the_base(project, behind):
