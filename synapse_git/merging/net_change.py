@@ -55,18 +55,25 @@ def missing(common_dir: str, base: str, old: str, new: str) -> list[MissingChang
     return found
 
 
-def lost_without_conflict(common_dir: str, base: str, old: str, onto: str, new: str) -> set[str]:
-    """Return the files in which a rebase has lost a change that had no conflict. Raises: CheckoutError.
+def lost_without_conflict(
+    common_dir: str, base: str, old: str, onto: str, new: str, paths_by_commit: Sequence[frozenset[str]]
+) -> set[str]:
+    """Return the files in which resolving a conflict has lost a change that had no conflict. Raises: CheckoutError.
 
-    The rebase has copied ``base..old`` to ``onto..new``. The paths are those in ``old``.
+    A rebase has copied ``base..old`` to ``onto..new``. ``paths_by_commit`` has the files of each copied commit. A
+    commit without a conflict is left out: its author has edited it on purpose. The paths are those in ``old``.
     """
-    lost = set()
+    changes = main_log.diff(common_dir, base, old)
     with closing(GitObjects(common_dir)) as objects:
         with_new, with_onto = (_Comparison(common_dir, objects, base, old, commit) for commit in (new, onto))
-        for change in main_log.diff(common_dir, base, old):
-            if with_new.lacks_clean_part(change, with_onto):
-                lost.add(change.new_path)
-    return lost
+        conflicted = {change.new_path for change in changes if with_onto.conflicts_with(change)}
+        resolved = {path for paths in paths_by_commit if paths & conflicted for path in paths}
+        # Git does not detect that a short file was renamed if it was edited too, as when a migration is renumbered.
+        added = {change.new_path for change in main_log.diff(common_dir, onto, new) if change.letter == "A"}
+        if added - {with_new.path_in_new(change) for change in changes}:
+            changes = [change for change in changes if change.letter != "A"]
+        suspects = [change for change in changes if change.new_path in resolved]
+        return {change.new_path for change in suspects if with_new.lacks_clean_part(change, with_onto)}
 
 
 class _Comparison:
@@ -94,6 +101,16 @@ class _Comparison:
             return os.path.join(self._moved_folders[folder], name)
         return change.new_path
 
+    def conflicts_with(self, change: DiffEntry) -> bool:
+        """Return true if merging ``change`` into ``new`` gives a conflict."""
+        before, ours, theirs = self._versions(change, self.path_in_new(change))
+        if theirs in (before, ours):
+            return False
+        base, old, new = map(self._text, (before, ours, theirs))
+        if not ours or not theirs or base is None or old is None or new is None:
+            return True
+        return bool(hunks.clashes(base, old, new))
+
     def lacks_clean_part(self, change: DiffEntry, with_onto: _Comparison) -> bool:
         """Return true if ``new`` lacks a part of ``change`` that merges cleanly with the ``new`` of ``with_onto``."""
         path = self.path_in_new(change)
@@ -101,16 +118,20 @@ class _Comparison:
             return False
         before, ours, theirs = self._versions(change, path)
         *_, upstream = with_onto._versions(change, with_onto.path_in_new(change))
+        # A file without a conflict counts only if its whole change is gone, as after `git checkout main -- .`.
+        if not with_onto.conflicts_with(change):
+            return theirs == upstream
         base, old, onto, new = map(self._text, (before, ours, upstream, theirs))
         # A deleted or binary file conflicts as a whole if both sides have changed it. So does a lock file, which is
         # generated again from one side.
         is_whole = not (ours and upstream and theirs) or package_managers.is_lock_file(path)
         if is_whole or base is None or old is None or onto is None or new is None:
-            return upstream == before
+            return False
         on_main, in_new = hunks.between(base, onto), hunks.between(base, new)
-        still_added = _added_lines(hunks.between(onto, new))
+        still_added = _added_lines(in_new)
         for hunk in hunks.between(base, old):
-            # A resolution may move lines, such as a changelog entry that belongs above a new release.
+            # A resolution may move lines, such as a changelog entry that belongs above a new release. It may also
+            # drop a line that main has added elsewhere, such as an import.
             added = _added_lines([hunk])
             is_moved = bool(added) and added <= still_added
             if not is_moved and not hunks.touching(hunk, on_main) and not hunks.touching(hunk, in_new):

@@ -40,6 +40,8 @@ def test_a_resolution_that_drops_other_changes_is_not_pushed(project, remote, on
     resolve(project, remote, one, CONFLICT, resolution, way)
     found = remote.land("one")
     assert (found["reason"], remote.branches()["one"]) == ("remote", pushed)
+    assert f", in {'n' if resolution == TAKE_MAIN else 'added'}. " in found["detail"]
+    assert "restore the lines" in found["fix"]
     shown = project.sh(found["detail"].partition("To compare: ")[2]).split("\n")
     assert "+check" in shown or "+a" in shown
     project.sh(found["fix"].partition("To replace the pushed work: ")[2])
@@ -51,6 +53,12 @@ ORDINARY = {
     "main's side of the conflict": (CONFLICT, "sed '/^[<=>]/d; /^mine/d' n >new; mv new n"),
     "a line is moved": (CONFLICT, f"{BY_HAND}; grep -v check n >new; echo check >>new; mv new n"),
     "a line is adapted": (CONFLICT, f"{BY_HAND}; {change(16, 'checked')}"),
+    "a new file is renamed and edited": (CONFLICT, f"{BY_HAND}; git mv added renumbered; echo c >renumbered"),
+    "main has added the same line": (
+        f"{CONFLICT}; awk '1; NR == 18 {{ print \"check\" }}' n >new; mv new n",
+        f"{BY_HAND}; sed 16d n >new; mv new n",
+    ),
+    "a file without a conflict is edited": (CONFLICT, f"{BY_HAND}; sed 16d yarn.lock >new; mv new yarn.lock"),
     "main has deleted the file": ("git rm -q n", "git rm -q n"),
     "main has renamed the file": (f"{CONFLICT}; git mv n m", "sed '/^[<=>]/d' m >new; mv new m"),
     "a lock file": (f"{CONFLICT}; mv n yarn.lock; git checkout -q n", "git checkout -q --ours yarn.lock"),
@@ -75,4 +83,12 @@ def test_the_branch_is_pushed_once_the_dropped_line_is_restored(project, remote,
 def test_a_line_that_an_unpushed_commit_removes_may_be_missing(project, remote, one):
     project.sh("grep -v check n >new; mv new n; git commit -qam remove", one)
     resolve(project, remote, one, CONFLICT, BY_HAND)
+    assert remote.land("one")["status"] == "pushed"
+
+
+@pytest.mark.parametrize("edit", ["grep -v check n >new; mv new n", "git rm -q added"])
+def test_a_commit_without_a_conflict_may_be_amended_during_the_rebase(project, remote, one, edit):
+    remote.colleague(change(10, "theirs"))
+    project.sh("git fetch -q; GIT_SEQUENCE_EDITOR='sed -i.old s/^pick/edit/' git rebase -i origin/main", one)
+    project.sh(f"{edit}; git commit -qa --amend --no-edit; git rebase --continue", one)
     assert remote.land("one")["status"] == "pushed"
