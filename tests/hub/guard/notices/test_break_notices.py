@@ -6,7 +6,6 @@ import httpx
 import pytest
 
 from synapse_git.client import hub_client
-from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.live_terminal import live_view
 from tests.support.waiting import until
 
@@ -14,14 +13,14 @@ BILL = "from cart import total\n\nprint(total(1))\n"
 
 
 @pytest.fixture
-def agents(box, repo):
+def agents(box, repo, claude):
     """Two agents in separate worktrees. Ana has renamed the function ``total`` to ``amount``."""
     box.write("cart.py", "def total(net):\n    return net * 2\n")
     box.write("tax.py", "RATE = 1\n")
     script = """git add .; git commit -qm cart; git clone -q --bare . ../remote; git remote add origin ../remote
     git fetch -q; git config synapse.land.by pr; git worktree add -q ../ana; git worktree add -q ../ben"""
     box.done("sh", "-ec", script)
-    ana, ben = (SimulatedAgent.started(box, repo.parent / name) for name in ("ana", "ben"))
+    ana, ben = (claude(name, cwd=repo.parent / name) for name in ("ana", "ben"))
     ana.edit("cart.py", "total", "amount")
     return ana, ben
 
