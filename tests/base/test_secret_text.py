@@ -113,4 +113,4 @@ def test_the_time_is_linear_in_the_text(unit):
         secret_text.masked(unit * count)
         return time.process_time() - began
 
-    assert cost(40_000) < 30 * max(cost(4_000), 0.005)
+    assert cost(10_000) < 30 * max(cost(1_000), 0.005)

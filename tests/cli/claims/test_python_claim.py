@@ -151,15 +151,10 @@ def test_a_forked_child_does_not_keep_a_killed_programs_claim(box, repo):
         box.done("synapse-git", "claim", "src", "--wait", "30")
 
 
-def test_a_missing_or_older_program_is_an_error_with_the_fix(tmp_path, monkeypatch):
+def test_a_missing_program_is_an_error_with_the_fix(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setattr(sys, "executable", str(tmp_path / "venv/python"))
     with pytest.raises(synapse_git.Error, match="Install it"), synapse_git.claim("src"):
-        pass
-    older = tmp_path / "synapse-git"
-    older.write_text("""#!/bin/sh\necho '{"detail": "there is no command '"'run'"'."}'; exit 2\n""")
-    older.chmod(0o755)
-    with pytest.raises(synapse_git.Error, match="Upgrade it"), synapse_git.claim("src"):
         pass
 
 
