@@ -84,6 +84,15 @@ def test_a_working_agents_commit_needs_no_approval(box):
     assert "feature" in published(box)
 
 
+def test_a_merged_branch_of_an_agent_that_has_moved_on_needs_no_approval(box):
+    box.done("git", "worktree", "add", "-q", "../feature")
+    ana = commits(SimulatedAgent.started(box, box.cwd.parent / "feature"), "feature")
+    ana.event("Stop")
+    ana.event("UserPromptSubmit", prompt="now explain the cart")
+    SimulatedAgent.started(box).run("git merge -q feature && git push -q")
+    assert "feature" in published(box)
+
+
 def test_an_earlier_sessions_commit_and_the_users_need_no_approval(box, ana):
     ana.exit()
     box.done("git", "commit", "-q", "--allow-empty", "-m", "mine")
