@@ -78,6 +78,9 @@ def others(hub: Served) -> Iterator[list[float]]:
     thread = threading.Thread(target=work)
     thread.start()
     try:
+        # The hub drops a new connection that stays silent. On a busy machine, the block could hold up the first request
+        # for that long, as when Hypothesis starts.
+        until(lambda: took or broken)
         yield took
     finally:
         stop.set()
