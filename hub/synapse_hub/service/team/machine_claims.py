@@ -142,6 +142,20 @@ class MachineClaims:
         trees = sorted(tree for tree in self.state().trees if tree[0])
         return [claim for tree in trees for claim in self._own_in(tree) if not claim.revoked]
 
+    def of_all_machines(self, namespace: str) -> list[Claim]:
+        """List the live claims that count in all checkouts of a project, whichever machine holds them.
+
+        On a member the list may be out of date. So it may be used to refuse a change, but not to permit one.
+        """
+        now, tree = self._hub.now(), tree_key(namespace, "")
+        found = {claim.key: claim for claim in self.state().live_in(tree, now)}
+        ownership = self._team.resolve(namespace)
+        if ownership.kind == "remote":
+            for cached in self._leases.of(ownership.owner).all(now):
+                if cached.claim and cached.claim.tree == tree and cached.host != self._team.id:
+                    found[cached.key] = cached.claim
+        return [*found.values()]
+
     def taken_in(self, claim: Claim) -> list[str]:
         """List the worktrees in which a team's claim was taken. There are none for ``claim --shared``."""
         return [*self._record_of(claim).origins]
