@@ -57,7 +57,9 @@ def test_a_direct_message_crosses_projects_but_stays_out_of_their_logs(box, else
     box.synapse("send", "--to", "ben", "Acme has cancelled")
     box.synapse("send", "--to", far.name, "The library is released")
     assert "library is released" in far.heard_by_next_call()
-    assert "Acme" not in far.run("synapse-git log").text and "Acme" in box.synapse("log").out
+    for options in ("", "--all", "--json", "--json --limit 50"):
+        assert "Acme" not in far.run(f"synapse-git log {options}").text
+        assert "Acme" in box.synapse("log", *options.split()).out
 
 
 @pytest.mark.parametrize("options", ["--all", "--all --json", "--all -v", "-C /"])

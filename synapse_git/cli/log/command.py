@@ -14,7 +14,8 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from itertools import chain
+from functools import partial
+from itertools import chain, filterfalse
 from typing import TypeVar
 
 import click
@@ -83,16 +84,20 @@ def log(context: Context, limit: int | None, following: bool, everywhere: bool, 
 
 def _print_documents(context: Context, limit: int | None, *, following: bool) -> None:
     """Print the output of ``log --json``: one document, or one event per line if ``following``."""
+    story = Story(context, everywhere=True)
+    readable = partial(filterfalse, story.withholds)
     # The empty id means "from the start of the journal". So without a limit, `follow` yields the past events too.
-    events, after = ([], "") if following and limit is None else _read_recent_events(context, limit, list)
+    events, after = list[Event](), ""
+    if limit is not None or not following:
+        events, after = _read_recent_events(context, limit, lambda read: [*readable(read)])
     if following:
-        for event in chain(_last(events, limit), follow(context, after)):
+        for event in chain(_last(events, limit), readable(follow(context, after))):
             output.structure(event)
             output.flush()
         return
     activity = [
         {"repository": repository, **{key: getattr(happening, key) for key in ("at", "kind", "subject", "text")}}
-        for repository, happening in _last(Story(context, everywhere=True).happenings(), limit)
+        for repository, happening in _last(story.happenings(), limit)
     ]
     output.structure({"events": _last(events, limit), "activity": activity})
 
