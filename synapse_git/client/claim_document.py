@@ -51,6 +51,10 @@ class Claim(ClaimScope, TaskDocument):
     process: NotRequired[str]
     # For a claim on all worktrees or on a name: the worktree in which it was requested.
     origin: NotRequired[str]
+    # The claim ends when its work is in the base branch.
+    until_merged: NotRequired[bool]
+    # For an explicit claim in a team: the holder's work, with the fields of the hub's `WorkReport`.
+    report: NotRequired[dict[str, Any]]
     # Only in a claim that another machine has reported.
     host: NotRequired[str]
     # The name of the hub that grants the team's claims, if it has not answered since the local hub started. In that

@@ -18,6 +18,7 @@ from msgspec.structs import asdict
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.repo_paths import WirePath
 from synapse_hub.core.claim import Claim, TaskKey
+from synapse_hub.core.work_report import WorkReport
 
 E = TypeVar("E", bound="Event")
 S = TypeVar("S", bound=msgspec.Struct)
@@ -107,21 +108,28 @@ class ClaimReleased(TaskEvent, frozen=True, tag="claim_released"):
     """A claim was released.
 
     If ``forced``, the task keeps its checkpoint. That usually means that ``by`` took the claim away, and
-    ``reason_text`` says why. `ended` also sets ``forced``, only to keep the checkpoint.
+    ``reason_text`` says why. `ended` also sets ``forced``, only to keep the checkpoint. With ``merged``, the claim
+    has ended because its work is in the base branch.
     """
 
     owner: str
     by: str
     forced: bool = False
     reason_text: str = ""
+    merged: bool = False
 
 
 class TaskUpdated(TaskEvent, frozen=True, tag="task_updated"):
-    """A task's status or note has changed. Spec: INV-EF-3."""
+    """A task's status or note has changed. Spec: INV-EF-3.
+
+    If ``report`` is set, only the claim's report has changed. That is no kind of its own, since a standby hub of an
+    earlier release could not read one. Such a hub ignores the field, and finds the other fields unchanged.
+    """
 
     version: int
     status: str
     note: str
+    report: WorkReport | None = None
 
 
 class TaskHandedOff(Event, frozen=True, tag="task_handed_off"):
@@ -442,7 +450,8 @@ class ReportSettled(Event, frozen=True, tag="report_settled"):
 class ClaimRevoked(TaskEvent, frozen=True, tag="claim_revoked"):
     """A claim was taken away from an agent on another machine.
 
-    Other agents can claim the paths once that machine's hub knows of this, or at ``lease_expires_at``.
+    Other agents can claim the paths once that machine's hub knows of this, or at ``lease_expires_at``. ``merged`` is as
+    in `ClaimReleased`.
     """
 
     owner: str
@@ -450,6 +459,7 @@ class ClaimRevoked(TaskEvent, frozen=True, tag="claim_revoked"):
     by: str
     reason_text: str
     lease_expires_at: float
+    merged: bool = False
 
 
 class Retired(Event, frozen=True, tag=False):

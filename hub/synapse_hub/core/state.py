@@ -157,6 +157,8 @@ def _change(state: State, event: events.Event) -> State:  # noqa: C901 - one cas
             return _amend(state, event, lease_expires_at=event.lease_expires_at)
         case events.ClaimRevoked():
             return _amend(state, event, lease_expires_at=event.lease_expires_at, revoked=True)
+        case events.TaskUpdated() if event.report:
+            return _amend(state, event, report=event.report)
         case events.TaskUpdated():
             return _amend(state, event, version=event.version, status=event.status, note=event.note)
         case events.CheckpointSaved():

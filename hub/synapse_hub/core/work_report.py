@@ -6,11 +6,18 @@ prove that those changes were merged. It says nothing about the content of unpus
 
 from __future__ import annotations
 
+import re
+
 import msgspec
 
-from synapse_git.base.repo_paths import WirePath
+from synapse_git.base.errors import InvalidScope
+from synapse_git.base.repo_paths import WirePath, from_wire, normalise
 
 MAX_REPORTED_FILES = 512
+MAX_REPORT_BYTES = 256 << 10
+# Object ids are passed to Git as arguments. They have SHA-1's or SHA-256's length, or are empty.
+_OID = re.compile(r"([0-9a-f]{40}|[0-9a-f]{64})?")
+_MODE = re.compile(r"([0-7]{6})?")
 
 
 class ReportedFile(msgspec.Struct, frozen=True, gc=False):
@@ -19,6 +26,14 @@ class ReportedFile(msgspec.Struct, frozen=True, gc=False):
     path: WirePath
     mode: str = ""
     oid: str = ""
+
+    def is_valid(self) -> bool:
+        """Return true if the path is inside the repository, and the other fields have Git's form."""
+        try:
+            path = normalise(from_wire(self.path))
+        except InvalidScope:
+            return False
+        return bool(path and _MODE.fullmatch(self.mode) and _OID.fullmatch(self.oid))
 
 
 class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
@@ -36,3 +51,17 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     base_commit: str = ""
     files: tuple[ReportedFile, ...] = ()
     has_further_work: bool = False
+
+    @property
+    def is_whole(self) -> bool:
+        """Whether the holder has work, and ``files`` lists all of it. Only then can others prove that it is merged."""
+        return bool(self.files) and not self.has_further_work
+
+    def fits(self) -> bool:
+        """Return true if the report is within the limits on its size."""
+        return len(self.files) <= MAX_REPORTED_FILES and len(msgspec.json.encode(self)) <= MAX_REPORT_BYTES
+
+    def is_valid(self) -> bool:
+        """Return true if the report `fits`, and other machines can safely pass its fields to Git."""
+        has_valid_base = self.base.isprintable() and not self.base.startswith("-") and _OID.fullmatch(self.base_commit)
+        return bool(has_valid_base) and self.fits() and all(file.is_valid() for file in self.files)

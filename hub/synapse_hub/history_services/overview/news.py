@@ -62,7 +62,7 @@ def news(event: Event, reader: Reader) -> News | None:
             lost = f"{reader.work_of(event.owners)} in {_format_paths(event.paths, event.paths_total)}"
             text = f"took away {lost}. {event.fix or 'It was put back'}"
             return News(event.at, "conflict", reader.name(event.agent), text, event.worktree)
-        case ClaimRevoked() | ClaimReleased(forced=True) if event.by != event.owner:
+        case ClaimRevoked() | ClaimReleased(forced=True) if event.by != event.owner and not event.merged:
             taken = f"{texts.task(event.task_id)} away from {reader.name(event.owner)}"
             text = f"took {taken}: “{texts.safe(event.reason_text)}”"
             return News(event.at, "override", reader.name(event.by), text)

@@ -128,6 +128,7 @@ def _adoption(claim: Claim, namespace: str, tree: str) -> AdoptClaim:
         add=True,
         process=claim.process,
         origin=claim.origin,
+        until_merged=claim.until_merged,
         principal=claim.principal or of_user(os.geteuid()),  # a claim cached from another hub has no principal
         paths=tuple(map(from_wire, claim.paths)),
     )
@@ -146,6 +147,8 @@ async def _claim_at(services: Services, owner: str, claim: Claim, namespace: str
         fields["ttl_s"] = min(claim.ttl_s, DEFAULT_TTL_SECONDS)
     if claim.origin:
         fields["origin"] = claim.origin
+    if claim.until_merged:
+        fields["until_merged"] = True
 
     async def send(verb: str, command: TaskCommand, body_fields: dict[str, Any]) -> Refusal | None:
         if not owner:
