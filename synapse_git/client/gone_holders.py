@@ -1,0 +1,30 @@
+"""Tell a person how to free a claim whose holder may be gone.
+
+`ended_holders` covers the sessions of this machine, whose end we can see. Only a colleague's own machine knows whether
+her agent still runs, and a crashed agent answers no message.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from synapse_git.agents import agent_names
+from synapse_git.base import texts
+from synapse_git.base.claim_kinds import ClaimKind
+
+
+def advice(conflicts: Iterable[Mapping[str, Any]]) -> list[str]:
+    """Return a line for each claim whose holder has long been inactive, or is on another machine.
+
+    A claim that an edit or a running command holds on another machine ends by itself, and needs no advice.
+    """
+    lines = []
+    for conflict in conflicts:
+        # A holder on another machine is named MACHINE/AGENT, and a subagent of this machine SESSION/AGENT.
+        first, slash, _ = conflict["owner"].partition("/")
+        is_elsewhere = bool(slash) and not agent_names.is_session(first)
+        is_lasting = ClaimKind.of(conflict["task_id"]) is ClaimKind.EXPLICIT and not texts.ends_with_command(conflict)
+        if conflict.get("quiet_s") or (is_elsewhere and is_lasting):
+            lines.append(texts.takeover(conflict))
+    return lines
