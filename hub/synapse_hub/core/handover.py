@@ -22,6 +22,7 @@ from synapse_hub.core.events import (
     Event,
     NamespaceCeded,
     NamespaceInherited,
+    event_from,
 )
 from synapse_hub.core.namespace_owners import contested_refusal
 from synapse_hub.core.refusals import Decided, Outcome, Refusal
@@ -53,6 +54,21 @@ class InheritNamespace(Command, frozen=True, kw_only=True):
     giver: str
     term: int
     holdings: Holdings
+
+
+class KeepCheckpoint(Command, frozen=True, kw_only=True):
+    """Set the checkpoint of a task that nobody holds, or delete it with None. The hub need not own ``namespace``."""
+
+    namespace: str
+    task_id: str
+    data: Any
+
+
+def decide_keep(state: State, command: KeepCheckpoint, now: float) -> Outcome:
+    """Keep a checkpoint that comes from another project or hub. Refuses with LEASE_LIVE. Spec: INV-CR-3."""
+    if (command.namespace, command.task_id) in state.claims:
+        return Refusal("LEASE_LIVE", f"task {command.task_id} is held, and only its holder saves its checkpoint")
+    return Decided([event_from(CheckpointInherited, command, now)], {})
 
 
 def holdings_of(state: State, namespace: str, now: float) -> Holdings:
