@@ -89,13 +89,18 @@ class Task:
         self._checkpoint(f"--data={json.dumps(data, allow_nan=False, ensure_ascii=False)}")
 
     def check(self) -> None:
-        """Raise `Lost` if the task was lost more than a few seconds ago. This sends no request."""
-        if self._run.process.poll() is not None:
+        """Raise `Lost` if the task was lost more than a few seconds ago. Only ``until_merged`` needs a request."""
+        if isinstance(self._run, _UntilMerged):
+            self._ask("renew", f"--task={self.name}")
+        elif self._run.process.poll() is not None:
             raise Lost(f"task {self.name} is no longer held", "NOT_HELD")
 
     def _checkpoint(self, option: str) -> Any:
         self.check()
-        with _start([*self._run.program, "checkpoint", option], self.env) as process:
+        return self._ask("checkpoint", option)
+
+    def _ask(self, *words: str) -> Any:
+        with _start([*self._run.program, *words], self.env) as process:
             answer, _ = process.communicate()
         if process.returncode:
             raise _error(answer)
@@ -103,12 +108,13 @@ class Task:
 
 
 class _Run:
-    """One ``synapse-git run`` process. ``within`` has the ids of the runs that cannot end while this one waits."""
+    """One process that takes a claim. ``within`` has the ids of the runs that cannot end while this one waits."""
 
     def __init__(self, arguments: Sequence[str], cwd: str, within: Sequence[str] = ()) -> None:
         self.program = [_find_program(), "--json", "-C", cwd]
         env = {**os.environ, "SYNAPSE_RUNS": " ".join([os.environ.get("SYNAPSE_RUNS", ""), *within])}
-        self.process = _start([*self.program, "run", *arguments, "--", "/bin/sh", "-c", _HOLD], env)
+        # With `SYNAPSE_EMBEDDED`, the program never fetches.
+        self.process = _start([*self.program, *arguments], env | {"SYNAPSE_EMBEDDED": "1"})
         self.output = cast(IO[str], self.process.stdout)
         _processes.add(self.process)
 
@@ -137,6 +143,24 @@ class _Run:
             raise _error(answer) if answer else Lost("the task was lost: its `synapse-git run` was killed", "NOT_HELD")
 
 
+class _UntilMerged(_Run):
+    """One ``synapse-git claim --until-merged`` process. It exits after the grant, and the claim outlives the block."""
+
+    def wait_for_grant(self) -> Task:
+        answer, _ = self.process.communicate()
+        if self.process.returncode:
+            raise _error(answer)
+        granted = json.loads(answer)
+        return Task(self, {**os.environ, "SYNAPSE_TASK": granted["task_id"], "SYNAPSE_AGENT": granted["owner"]})
+
+    def cancel(self) -> None:
+        if self.process.returncode is None:
+            super().cancel()
+
+    def finish(self, error: BaseException | None) -> None:
+        """Leave the claim as it is."""
+
+
 class _Claim:
     """The context manager that `claim` returns. It serves one block at a time."""
 
@@ -154,7 +178,7 @@ class _Claim:
             self._end().cancel()
             raise
         # SYNAPSE_RUNS lists the ids of the enclosing runs, and ends with this run's own id.
-        self._run_id = task.env["SYNAPSE_RUNS"].split()[-1]
+        self._run_id = task.env.get("SYNAPSE_RUNS", "").rpartition(" ")[2]
         _open_blocks.runs.append(self._run_id)
         return task
 
@@ -180,7 +204,8 @@ class _Claim:
     def _begin(self, within: Sequence[str]) -> _Run:
         if self._run:
             raise Error("this claim is in use. Call synapse_git.claim() for each block")
-        self._run = _Run(self._arguments, self._cwd, within)
+        kind = _Run if self._arguments[0] == "run" else _UntilMerged
+        self._run = kind(self._arguments, self._cwd, within)
         return self._run
 
     def _end(self) -> _Run:
@@ -198,11 +223,13 @@ def claim(
     agent: str | None = None,
     note: str | None = None,
     cwd: str | os.PathLike[str] = ".",
+    until_merged: bool = False,
 ) -> _Claim:
     """Claim ``paths``, relative to ``cwd``, for the duration of a ``with`` or ``async with`` block.
 
     ``wait`` is how long to wait for the claim: seconds, a text such as "10m", or None for no limit. The other
-    arguments are the options of ``synapse-git run`` with the same names.
+    arguments are the options of ``synapse-git run`` with the same names. With ``until_merged``, the claim outlives the
+    block, as that of ``synapse-git claim --until-merged`` does.
 
     Entering the block may raise `Busy` or `Error`, and leaving it may raise `Lost`. If the block raises an exception,
     the task's checkpoint is kept.
@@ -212,7 +239,8 @@ def claim(
     if not paths or not all(map(os.fspath, paths)):
         raise Error('name the paths to claim, or "." for all of cwd', "INVALID_REQUEST")
     # If a script commits without `env=task.env`, its own claim refuses the commit, and the refusal shows this note.
-    note = note or "a Python block, whose commands need env=task.env"
+    if not until_merged:
+        note = note or "a Python block, whose commands need env=task.env"
     # The prefix `./` keeps a path from looking like an option.
     arguments = [os.path.join(".", path) for path in paths]
     for option, value in (("task", task), ("agent", agent), ("note", note)):
@@ -222,7 +250,10 @@ def claim(
         arguments.append(f"--wait={_duration(wait)}")
     if shared:
         arguments.append("--shared")
-    return _Claim(arguments, os.path.abspath(cwd))
+    if until_merged:
+        # Unlike `run`, `claim` does not wait by default. Of two options `--wait`, the last one counts.
+        return _Claim(["claim", "--until-merged", "--wait=30d", *arguments], os.path.abspath(cwd))
+    return _Claim(["run", *arguments, "--", "/bin/sh", "-c", _HOLD], os.path.abspath(cwd))
 
 
 def _duration(wait: float | str | timedelta) -> str:

@@ -34,6 +34,8 @@ def in_words(event: Event, reader: Reader) -> str:
     # Hide the events of the test agents that `synapse-git doctor` creates.
     if any(str(name).startswith(agent_names.PROOF) for name in names):
         return ""
+    if event.get("report"):
+        return ""
     return WORDS.get(event["kind"], _unknown)(_with_reader_names(event, reader))
 
 
@@ -82,13 +84,15 @@ def _note_suffix(item: Event) -> str:
 
 
 def _released(event: Event) -> str:
-    if event.get("forced") and event["by"] != event["owner"]:
+    if event.get("merged") or (event.get("forced") and event["by"] != event["owner"]):
         return _revoked(event)
     released = f"{event['by']} released {texts.task(event['task_id'])}"
     return f'{released}: "{texts.safe(event["reason_text"])}"' if event.get("reason_text") else released
 
 
 def _revoked(event: Event) -> str:
+    if event.get("merged"):
+        return f"{texts.task(event['task_id'])} of {event['owner']} ended with the merge"
     reason = texts.safe(event["reason_text"])
     if event["by"] == HUB_AGENT:
         return f"{texts.task(event['task_id'])} was taken away from {event['owner']}, since {reason}"

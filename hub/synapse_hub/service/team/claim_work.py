@@ -1,18 +1,22 @@
-"""Tell the hub that grants a claim about the work under it: its report, and its merge.
+"""Tell the hub that grants a claim about the work under it: its report, its renames, and its merge.
 
-The functions work on a team's owner, on a member, and without a team. Call them on the event loop. Each returns '' on
-success, and otherwise the reason of the refusal, such as OWNER_UNREACHABLE or STALE_EPOCH. Neither retries.
+The functions work on a team's owner, on a member, and without a team. Call them on the event loop. None retries.
+`send_report` and `end_as_merged` return '' on success, and otherwise the reason of the refusal, such as STALE_EPOCH.
 """
 
 from __future__ import annotations
 
 import os
+from collections.abc import Collection
 
 import msgspec
 from msgspec.structs import replace
 
+from synapse_git.base.constants import HUB_AGENT
+from synapse_git.base.repo_paths import paths_to_wire
+from synapse_hub.core import notices
 from synapse_hub.core.claim import Claim
-from synapse_hub.core.commands import EndMerged, ReportWork
+from synapse_hub.core.commands import EndMerged, FollowRename, HubCommand, ReportWork, SendMessage
 from synapse_hub.core.events import made_from
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.core.work_report import WorkReport
@@ -33,7 +37,8 @@ async def send_report(services: Services, claim: Claim, report: WorkReport) -> s
         report = replace(report, files=report.files[: len(report.files) // 2], has_further_work=True)
     if claim.report in (None, report):
         return ""
-    return await _submit(services, "team/work", made_from(claim, ReportWork, agent=claim.owner, report=report))
+    refusal = await _submit(services, "team/work", made_from(claim, ReportWork, agent=claim.owner, report=report))
+    return refusal.reason if refusal else ""
 
 
 async def end_as_merged(services: Services, claim: Claim) -> str:
@@ -45,18 +50,37 @@ async def end_as_merged(services: Services, claim: Claim) -> str:
     names = services.team.names
     is_own = claim.key in services.claims.state().claims and names.host(claim.owner) == names.me
     command = made_from(claim, EndMerged, agent=claim.owner if is_own else _PROVER)
-    reason = await _submit(services, "team/merged", command)
+    refusal = await _submit(services, "team/merged", command)
     await services.claims.refresh()
-    return reason
+    return refusal.reason if refusal else ""
 
 
-async def _submit(services: Services, verb: str, command: ReportWork | EndMerged) -> str:
+async def add_renamed(services: Services, claim: Claim, paths: Collection[str], worktree: str) -> None:
+    """Add the names that a commit in ``worktree`` has given to claimed files. If that fails, tell the holder."""
+    why = "it belongs to a run"
+    if not claim.process:
+        command = made_from(claim, FollowRename, agent=claim.owner, epoch=None, paths=tuple(paths))
+        refusal = await _submit(services, "team/renamed", command)
+        if refusal is None:
+            # The paths of `claim --shared` belong to no worktree.
+            await services.claims.note_taken(claim.key, worktree if services.claims.taken_in(claim) else "", paths)
+            return
+        why = refusal.detail
+    text = notices.unclaimed_rename(services.hub.state, claim, paths_to_wire(sorted(paths)), why)
+    await services.transact(SendMessage(agent=HUB_AGENT, to=claim.owner, body=text))
+
+
+async def _submit(services: Services, verb: str, command: HubCommand) -> Refusal | None:
     await services.peer_feeds.wait_for_feeds(command.namespace)
     ownership = services.team.resolve(command.namespace)
     if ownership.refusal:
-        return ownership.refusal.reason
-    if ownership.kind == "remote":
-        request = ForwardedRequest(verb, msgspec.json.encode(command), command, of_user(os.geteuid()))
-        return (await services.forwarder.forward(ownership.owner, request)).reason
-    outcome = (await services.transact(command)).outcome
-    return outcome.reason if isinstance(outcome, Refusal) else ""
+        return ownership.refusal
+    if ownership.kind != "remote":
+        outcome = (await services.transact(command)).outcome
+        return outcome if isinstance(outcome, Refusal) else None
+    body = replace(command, paths=paths_to_wire(command.paths)) if isinstance(command, FollowRename) else command
+    request = ForwardedRequest(verb, msgspec.json.encode(body), command, of_user(os.geteuid()))
+    reply = await services.forwarder.forward(ownership.owner, request)
+    if isinstance(reply, Refusal):
+        return reply
+    return Refusal(reply.reason, str(reply.document.get("detail"))) if reply.reason else None
