@@ -484,7 +484,7 @@ class NamespaceInherited(Event, frozen=True, tag="namespace_inherited"):
 
 
 class CheckpointInherited(TaskEvent, frozen=True, tag="checkpoint_inherited"):
-    """The namespace's previous owner has passed on the checkpoint of a claim that had ended. Spec: INV-CR-3."""
+    """An ended claim's checkpoint has come from another hub or project, or has left if it is None. Spec: INV-CR-3."""
 
     data: Any
 

@@ -195,6 +195,8 @@ def _change(state: State, event: events.Event) -> State:  # noqa: C901 - one cas
             return replace(state, epoch=max(state.epoch, event.epoch), team=with_ownership(state.team, event))
         case events.NamespaceCeded():
             return _cede(state, event)
+        case events.CheckpointInherited(data=None):
+            return replace(state, checkpoints=state.checkpoints.without(event.key))
         case events.CheckpointInherited():
             return _keep_checkpoint(state, event.key, event.at, event.data)
         case _ if isinstance(event, events.OwnershipEvent):
