@@ -223,9 +223,10 @@ class Checkout:
             raise CheckoutError(f"the remotes of {self.root} belong to {names}. Choose one: {' or '.join(choices)}")
         return matching[0] if matching else None
 
-    def remotes(self) -> list[str]:
-        """Return the URLs of the repository's remotes."""
-        return [url for key, url in self.settings.items() if key.startswith("remote.")]
+    def remotes(self, name: str = "") -> list[str]:
+        """Return all URLs of the repository's remotes, or only those of the remote ``name``."""
+        prefix = f"remote.{name}.url" if name else "remote."
+        return [url for key, urls in self.settings.items() if key.startswith(prefix) for url in git.lines(urls)]
 
     def shares(self) -> bool:
         """Return true if a claim applies to all worktrees and machines of the project. Raises as `namespace` does."""

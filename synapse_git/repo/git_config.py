@@ -50,14 +50,18 @@ class ConfigEntry(NamedTuple):
 class Config:
     """All entries of a configuration, in the order in which Git reads them.
 
-    ``settings`` has the last value of each key that belongs in `Checkout.settings`.
+    ``settings`` has the last value of each key that belongs in `Checkout.settings`. A remote may have several URLs,
+    so its key has all of them, one on each line.
     """
 
     def __init__(self, entries: Iterable[ConfigEntry]) -> None:
         self.entries = tuple(entries)
-        self.settings = {
-            entry.name: entry.value for entry in self.entries if _CHECKOUT_SETTING_KEYS.fullmatch(entry.key)
-        }
+        self.settings: dict[str, str] = {}
+        for entry in self.entries:
+            if _CHECKOUT_SETTING_KEYS.fullmatch(entry.key):
+                is_further_url = entry.key.startswith("remote.") and entry.name in self.settings
+                earlier = self.settings[entry.name] + "\n" if is_further_url else ""
+                self.settings[entry.name] = earlier + entry.value
 
     def last(self, key: str) -> ConfigEntry | None:
         """Return the last entry for ``key``, which is the effective one if the key takes a single value.

@@ -59,6 +59,8 @@ class Policy:
         own_agents: whether a user may commit files that the user's own agents work on: ``allow`` or ``refuse``.
         auto_claim: whether editing an unclaimed path claims it.
         pre_push: how to treat a push of files that others have claimed: ``off``, ``warn`` or ``refuse``.
+        guards_mainlines: whether a push to a long-lived branch is refused for other machines' explicit claims. Only the
+            user can turn that off, by setting ``pre_push`` to ``off`` or ``warn``.
         on_conflict: what to do if an agent's command discards another agent's changes: ``report`` or ``restore``.
         land_agents: what an agent may land (merge) without the user's approval: anything (``allow``), its own branch if
             a test command is set (``tested``), or nothing (``ask``).
@@ -94,6 +96,7 @@ class Policy:
         self.owner_down = effective[settings.OWNER_DOWN]
         self.own_agents = effective[settings.OWN_AGENTS]
         self.pre_push = effective[settings.PRE_PUSH]
+        self.guards_mainlines = self.pre_push == "refuse" or settings.PRE_PUSH.key.lower() not in values
         self.auto_claim = effective[settings.AUTO_CLAIM] == "true"
         self.on_conflict = effective[settings.ON_CONFLICT]
         self.show_task = effective[settings.SHOW_TASK] == "true"

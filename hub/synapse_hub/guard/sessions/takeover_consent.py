@@ -9,10 +9,10 @@ from __future__ import annotations
 import time
 
 from synapse_git.agents import agent_tasks, pending_calls
-from synapse_git.agents.agent_names import session_of
+from synapse_git.agents.agent_names import is_session, person, session_of
 from synapse_git.agents.consent import ApprovalItem, Topic
 from synapse_git.agents.programs import program_of
-from synapse_git.base import texts
+from synapse_git.base import repo_paths, texts
 from synapse_hub import asking_call
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.refusals import Rejected
@@ -63,19 +63,24 @@ class TakeoverConsent:
             self._require_yes(actor, question)
 
     def check_forced_release(self, actor: str, claim: Claim) -> None:
-        """Require the user's approval before ``actor`` forces the release of another open session's claim.
+        """Require the user's approval before a coding agent forces the release of a claim.
 
-        This only applies if both agents have hooks.
+        That applies to a claim of the user, of another machine, or of another open session if both agents have hooks.
 
         Raises: Rejected.
         """
         holder, sessions = claim.owner, self._sessions
-        if session_of(holder) == session_of(actor) or not sessions.has_hooks(actor):
+        if session_of(holder) == session_of(actor) or not (sessions.has_hooks(actor) or is_session(actor)):
             return
-        if sessions.has_hooks(holder) and self._is_open(session_of(holder)):
-            taken = f"task {texts.safe(claim.task_id)} away from {texts.safe(holder)}"
-            question = f"{texts.safe(actor)} would take {taken}, which is still open. {_WILL_BE_TOLD}"
-            self._require_yes(actor, ApprovalItem(question, Topic.TASK, ids=(f"release {claim.key} of {holder}",)))
+        taken = f"{texts.safe(actor)} would take task {texts.safe(claim.task_id)} away from {texts.safe(holder)}"
+        if holder == person(sessions.env) or sessions.is_elsewhere(holder):
+            paths = texts.few([repo_paths.show(repo_paths.from_wire(path)) for path in claim.paths]) or "everything"
+            question = f"{taken}, who has claimed {paths}."
+        elif sessions.has_hooks(actor) and sessions.has_hooks(holder) and self._is_open(session_of(holder)):
+            question = f"{taken}, which is still open. {_WILL_BE_TOLD}"
+        else:
+            return
+        self._require_yes(actor, ApprovalItem(question, Topic.TASK, ids=(f"release {claim.key} of {holder}",)))
 
     def _is_open(self, name: str) -> bool:
         session = self._sessions.get(name)

@@ -1,0 +1,67 @@
+"""Find what a push changes on the long-lived branches ("mainlines") of the team's remote. Start at `updates`."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from synapse_git.repo import ancestry, file_versions, git, mainlines
+from synapse_git.repo.checkout import Checkout, canonical
+from synapse_git.repo.file_versions import FileVersion
+from synapse_hub.guard.transport.hook_call import HookCall
+
+
+class MainlineUpdate(NamedTuple):
+    """A move of ``branch`` from ``old`` to ``new``. ``others`` are the tips of the remote's other mainlines."""
+
+    branch: str
+    old: str
+    new: str
+    others: frozenset[str]
+
+
+def updates(call: HookCall, here: Checkout) -> Iterator[MainlineUpdate]:
+    """Yield the moves of mainlines on the team's remote. Creating or deleting a branch changes no file."""
+    # A submodule has its superproject's team, but not its remote.
+    project = None if here.prefix else here.project()
+    if project is None:
+        return
+    lines = mainlines.read(here.common_dir)
+    # The hook gets the remote as it was typed, which may be a name, and then the URL that Git has made of it.
+    target = _addresses(here, call.arguments)
+    urls = {name: _addresses(here, here.remotes(name)) for name in lines.remotes}
+    names = {name for name in urls if name == call.arguments[0] or urls[name] & target}
+    teams_urls = _addresses(here, project.remotes)
+    teams_names = {name for name in urls if urls[name] & teams_urls}
+    # A clone that joined by `synapse.namespace` knows the remote by another URL, such as an ssh alias.
+    if not teams_names and lines.remote_main:
+        teams_names = {lines.remote_main.remote}
+    if not (target & teams_urls or names & teams_names):
+        return
+    tips = []
+    for ref in lines.refs.values():
+        fetched = lines.remote_branch(ref.name)
+        if fetched and fetched.remote in names and lines.is_long_lived(fetched.name):
+            tips.append((fetched.name, ref.commit))
+    for _, new, ref_name, old in (line.rsplit(" ", 3) for line in git.lines(call.lines)):
+        branch = ref_name.removeprefix("refs/heads/")
+        if branch != ref_name and old.strip("0") and new.strip("0") and lines.is_long_lived(branch):
+            yield MainlineUpdate(branch, old, new, frozenset(tip for name, tip in tips if name != branch))
+
+
+def new_versions(here: Checkout, update: MainlineUpdate) -> list[FileVersion]:
+    """List the files that an update changes, except those that end up as another mainline has them."""
+    files = set(file_versions.changed(here.root, update.old, update.new))
+    for tip in update.others:
+        files -= {file for file in file_versions.changed(here.root, update.old, tip) if file.oid}
+        # An old release branch lacks every newer file. So a deletion passes only if that branch has made it too.
+        if not all(file.oid for file in files) and (fork := ancestry.merge_base(here.root, update.old, tip)):
+            files -= set(file_versions.changed(here.root, fork, tip))
+    return sorted(files)
+
+
+def _addresses(here: Checkout, urls: Sequence[str]) -> set[str]:
+    """Normalise URLs for comparison. A directory may be named by a relative path, or through a link."""
+    directories = filter(os.path.isdir, (os.path.join(here.root, url) for url in urls))
+    return set(map(canonical, [*urls, *map(os.path.realpath, directories)]))
