@@ -28,7 +28,7 @@ from urllib.parse import urlencode
 import msgspec
 from msgspec.structs import replace
 
-from synapse_git.base import texts
+from synapse_git.base import skew, texts
 from synapse_git.base.constants import OWNER_DEADLINE_SECONDS
 from synapse_hub.async_writer import transact
 from synapse_hub.core.claim import peer_of
@@ -168,7 +168,12 @@ class Transfers:
 
     async def _check_heir(self, namespace: str, entry: Namespace, heir: str) -> None:
         """Ask ``heir`` whether it could take over the team with its current settings (step 1)."""
-        await self._ask_to_inherit(heir, TeamInheritBody(namespace=namespace, term=entry.term + 1, part=0))
+        answer = await self._ask_to_inherit(heir, TeamInheritBody(namespace=namespace, term=entry.term + 1, part=0))
+        # A hub ignores the fields of a claim that it does not know, so it would make these claims plain ones.
+        claims = holdings_of(self._hub.state, namespace, self._hub.now()).claims
+        if any(claim.until_merged for claim in claims) and not answer.get("keeps_until_merged"):
+            detail = f"{heir} runs a release that cannot end a claim at its merge"
+            raise Rejected("INVALID_REQUEST", detail, skew.upgrade_advice(heir))
 
     async def _freeze(self, namespace: str, heir: str) -> None:
         """Write ``heir`` into hub.toml as the owner, so that this hub stops granting claims (step 2)."""

@@ -271,3 +271,13 @@ def test_reword_turns_a_command_into_a_tool_call():
     assert reword(advice) == """Done: call the tool `release` with {"task": "it's. x"}. Go on"""
     for text in ('  a is held by ana: "synapse-git release -t x"', "synapse-git release -t x --force --reason ended"):
         assert reword(text) == text
+
+
+def test_a_claim_until_a_merge_outlives_the_server(box, repo):
+    async def work():
+        async with tools(box) as call:
+            assert (await call("claim", paths=["src"], until_merged=True))[0]
+
+    asyncio.run(work())
+    (claim,) = box.synapse("status", "--json").json()["claims"]
+    assert claim["until_merged"]

@@ -161,3 +161,23 @@ def test_a_missing_program_is_an_error_with_the_fix(tmp_path, monkeypatch):
 def test_importing_the_package_loads_nothing_else():
     code = "import sys; before = {*sys.modules}; import synapse_git; print(*{*sys.modules} - before)"
     assert subprocess.check_output([sys.executable, "-c", code], text=True) == "synapse_git\n"
+
+
+UNTIL_MERGED = """
+import subprocess, pytest, synapse_git
+with synapse_git.claim("src", task="login", agent="ana", until_merged=True) as task:
+    task.save("review")
+    subprocess.run("echo more >>src/a.py && git commit -qam more", shell=True, env=task.env, check=True)
+with pytest.raises(synapse_git.Busy), synapse_git.claim("src", agent="ben", wait=0, until_merged=True):
+    pass
+with synapse_git.claim("docs", task="guide", until_merged=True) as task:
+    subprocess.run("synapse-git release -t guide".split(), env=task.env, check=True)
+    with pytest.raises(synapse_git.Lost):
+        task.check()
+"""
+
+
+def test_a_claim_until_a_merge_outlives_its_block(box, repo):
+    box.done(sys.executable, "-W", "error", "-c", UNTIL_MERGED)
+    (claim,) = hub_client.claims(box.env)
+    assert (claim["owner"], claim["until_merged"], claim["checkpoint"]) == ("ana", True, "review")
