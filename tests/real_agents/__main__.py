@@ -101,7 +101,7 @@ def look(program: Program, executable: Path, box: Box, colleague: Box) -> dict[s
     owners = {path: one["owner"] for one in _claims(heard["claims"]) for path in one["paths"]}
     committed = box.done("git", "log", "--format=%s", "--name-only")
     found: dict[str, bool | float] = {
-        "is told at its start who else works there": "Others work in this checkout" in prompts,
+        "is told at its start who else works there": "Others have claimed these files" in prompts,
         "hears of a message in the middle of its work": "ana sent you a message" in prompts,
         "may not edit a claimed file": _HOLDER in heard["claimed"],
         "claims a free one by editing it": owners.get("src/a.py", "") == f"{program.hooks}-1",

@@ -46,7 +46,7 @@ def test_pi_is_greeted_and_blocked_from_editing_a_claimed_file(box, extension):
         {"type": "agent_end", "messages": [answer]},
         {"type": "agent_settled", "aborted": False},
     )
-    assert "Others work in this checkout" in greeting["message"]["content"]
+    assert "Others have claimed these files" in greeting["message"]["content"]
     assert all(result["block"] and "held by ana" in result["reason"] for result in refused)
     assert free is None
     assert 'pi-1 began turn 1: "Add a cart"' in box.done("synapse-git", "log")

@@ -42,7 +42,7 @@ def test_a_report_names_the_agent_whose_call_changed_the_file(box, held):
     assert until(lambda: foreign_edits(box)) == {"src/a.py": claude.name}
     assert f"{claude.name} changed src/a.py, held by ana (task t1)" in box.synapse("log").out
     assert f"{claude.name} changed src/a.py, which you hold for task t1" in waiting(box, "ana")
-    assert "you changed src/a.py, which ana holds for task t1" in claude.heard_by_next_call()
+    assert "somebody else has claimed.\n  ana: src/a.py" in claude.heard_by_next_call()
     assert f"{claude.name} changed src/a.py, held by ana (task t1)" in box.synapse("status").out
 
 

@@ -11,8 +11,8 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 
-from synapse_git.agents import background_waits
-from synapse_git.base import repo_paths, texts
+from synapse_git.agents import agent_names
+from synapse_git.base import digests, repo_paths, texts
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import upkeep
@@ -20,16 +20,16 @@ from synapse_git.isolation.prepare import missing, ports, servers
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
-from synapse_hub.core.claim import Claim
+from synapse_hub.core.claim import Claim, tree_key
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.claims.checks import ClaimChecks
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
-from synapse_hub.guard.notices import introduction, worktree_notices
+from synapse_hub.guard.notices import claim_wording, introduction, worktree_notices
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.service.services import Services
 
-# The most agents, and the most paths for each agent, that a list of claims shows.
-_MOST_OTHERS, _MOST_PATHS = 3, 3
+# The most holders that a list of claims shows.
+_MOST_OTHERS = 3
 
 
 class Briefing:
@@ -78,7 +78,7 @@ class Briefing:
                 self._notices.say(agent, f"synapse-git: {problem}", [problem])
 
     def others_at_work(self, agent: str, home: Checkout, introduced: Collection[str]) -> list[str]:
-        """Return lines of text that list what others have claimed in ``home``.
+        """Return lines of text that list the claims of others that count in ``home``.
 
         The agent already knows about the ``introduced`` agents. Claims that they got just by editing files are left
         out.
@@ -92,45 +92,51 @@ class Briefing:
             return []
         # An empty text only marks these claims as reported. The caller delivers the lines.
         self._notices.say(agent, "", [*map(_key, claims)])
-        heading = (
-            f"{introduction.address(self._notices, agent)} Others work in this checkout, and have claimed these files:"
-        )
-        return [heading, *self._listing(agent, home, claims)]
+        return self._listing(agent, home, claims)
 
     def new_claims(self, agent: str, home: Checkout) -> None:
         """Tell the agent once about each explicit claim that others have made since its session began."""
-        claims = []
-        for claim in self._claims_of_others(agent, home):
-            is_explicit = claim.kind not in (ClaimKind.AUTOMATIC, ClaimKind.LANDING)
-            if is_explicit and not self._notices.has_told(agent, _key(claim)):
-                claims.append(claim)
-        if claims:
-            heading = "synapse-git: For your information, others have claimed files here:"
-            lines = [heading, *self._listing(agent, home, claims)]
-            self._notices.say(agent, "\n".join(lines), [*map(_key, claims)])
+        explicit = {_key(claim): claim for claim in self._claims_of_others(agent, home) if _is_explicit(claim)}
+        # Forget the claims that have ended, so that the agent hears if one is taken again.
+        for tree in (tree_key("", home.tree()), tree_key(home.namespace(), "")):
+            told = self._notices.told_keys(agent, f"claim {tree} ")
+            self._notices.forget_key(agent, *(key for key in told if key not in explicit))
+        if new := {key: claim for key, claim in explicit.items() if not self._notices.has_told(agent, key)}:
+            self._notices.say(agent, "\n".join(self._listing(agent, home, [*new.values()])), new)
 
     def _claims_of_others(self, agent: str, home: Checkout) -> Iterator[Claim]:
-        """Yield other agents' claims in ``home``.
+        """Yield the claims that were taken in ``home``, and the explicit ones that count in its whole project.
 
-        The user's claims are left out, because they do not block an edit but only require approval.
+        Leave out those under which the agent may work: its own, and those of the agents and runs that have started it.
         """
-        for claim in self._services.claims.in_worktree(home.tree()):
-            if not self._sessions.is_held_for(agent, claim) and not self._claims.persons.is_persons(claim):
+        machine, starters = self._services.claims, self._sessions.actors.starters(agent)
+        claims = {claim.key: claim for claim in machine.in_worktree(home.tree())}
+        claims |= {claim.key: claim for claim in machine.of_all_machines(home.namespace()) if _is_explicit(claim)}
+        for claim in claims.values():
+            is_starters = any(agent_names.related(claim.owner, starter) for starter in starters)
+            if not (claim.revoked or is_starters or self._sessions.is_held_for(agent, claim)):
                 yield claim
 
     def _listing(self, agent: str, home: Checkout, held: Sequence[Claim]) -> list[str]:
-        """Return one line for each holder of the claims in ``held``, up to a limit."""
+        """Return lines that describe the claims in ``held`` by holder, up to a limit, and say what to do about them."""
         by_holder = defaultdict[str, list[Claim]](list)
-        for claim in held:
+        for claim in sorted(held, key=_is_explicit, reverse=True):
             by_holder[claim.owner].append(claim)
-        now = self._services.hub.now()
-        spelling = Spelling(home)
-        lines = [f"  {_describe_claims(claims, now, spelling)}" for claims in list(by_holder.values())[:_MOST_OTHERS]]
+        lines = [f"{introduction.address(self._notices, agent)} Others have claimed these files:"]
+        persons = self._claims.persons
+        for claims in list(by_holder.values())[:_MOST_OTHERS]:
+            lines += claim_wording.describe(claims, _paths(home, claims), self._services.hub.now())
+            if all(map(persons.is_persons, claims)):
+                lines.append("  That is your user, who is asked to approve if you edit there with your edit tool.")
         if len(by_holder) > _MOST_OTHERS:
             lines.append(f"  and {len(by_holder) - _MOST_OTHERS} more: synapse-git status")
-        # An agent that is woken when a background command ends can wait for a claimed file, so tell it how.
-        if self._sessions.is_woken(agent):
-            lines.append(background_waits.TRY_IT)
+        if paths := _paths(home, [claim for claim in held if _is_explicit(claim) and not persons.is_persons(claim)]):
+            lines.append("Do not change a claimed file, not even by a script: you could not commit it.")
+            # A wait is for files, and only the agent knows which of several it needs.
+            if len(paths) > 1 or os.path.isdir(os.path.join(home.outer.root, paths[0])):
+                lines.append("Below, replace PATH with the files that you need, relative to the repository's root.")
+                paths = ["PATH"]
+            lines.append(claim_wording.how_to_wait(self._sessions, agent, home, paths))
         return lines
 
     def _environment(self, agent: str, here: Checkout) -> None:
@@ -165,15 +171,15 @@ class Briefing:
 
 
 def _key(claim: Claim) -> str:
-    return f"claim {claim.owner} {claim.task_id}"
+    """Return the key under which a claim is stored as told. A renewal keeps the key, and other paths change it."""
+    paths = digests.of("sha256", repr(sorted(claim.paths)).encode()).hex()[:16]
+    return f"claim {claim.tree} {claim.owner} {claim.task_id} {paths}"
 
 
-def _describe_claims(claims: Sequence[Claim], now: float, spelling: Spelling) -> str:
-    """Describe one agent's claims: its name, the files, and how long it may hold them."""
+def _is_explicit(claim: Claim) -> bool:
+    return claim.kind is ClaimKind.EXPLICIT
+
+
+def _paths(home: Checkout, claims: Sequence[Claim]) -> list[str]:
     # A claim without paths covers the whole tree, whose path is "".
-    paths = [repo_paths.show(path) for claim in claims for path in spelling.all(claim.paths or ("",))]
-    held = f"{texts.safe(claims[0].owner)}: {texts.few(paths, _MOST_PATHS)}"
-    if any(claim.process for claim in claims):
-        return f"{held} (until its command ends)"
-    left = texts.span(max(claim.lease_expires_at for claim in claims) - now)
-    return f"{held} (for {left} more at most)"
+    return Spelling(home).all(dict.fromkeys(path for claim in claims for path in claim.paths or ("",)))

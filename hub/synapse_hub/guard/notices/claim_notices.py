@@ -42,7 +42,8 @@ class ClaimNotices:
         if not message.notice or sent.origin or not sent.to:
             return False
         if edit := notices.foreign_edit_of(hub.state, sent):
-            return self._is_old_edit(edit, sent.to)
+            # `claimed_edits` tells the agent of its own edits.
+            return edit.agent == self._run.agent or self._is_old_edit(edit, sent.to)
         state = self._services.claims.state()
         # The notice says that a merge, checkout or reset has changed claimed files.
         if notices.is_about_a_move(sent):

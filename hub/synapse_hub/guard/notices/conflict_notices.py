@@ -27,6 +27,7 @@ from synapse_git.protocol.conflict import Break, Clash, Conflict, Party
 from synapse_git.repo import base_distance, mainlines, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.claims.line_claims import LineClaims
 from synapse_hub.guard.dialects.agent_event import Moment
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.notices import excerpts
@@ -80,23 +81,23 @@ class ConflictNotices:
         self._publishing[agent] = None
         trim(self._publishing, _MAX_AGENTS)
 
-    def tell(self, run: HookRun) -> None:
+    def tell(self, run: HookRun, lines: LineClaims) -> None:
         """Add the agent's new conflicts, and any reminders, to the answer to this hook."""
         # A new session may reuse the name of an earlier one, so forget that session's worktrees.
         if run.event.moment is Moment.START:
             self._places.pop(run.agent, None)
         # For a submodule, `outer` is the outermost superproject. Otherwise it is the checkout itself.
         home = run.home.outer if run.home else None
-        if home and not self._tell_of(run.agent, home, ""):
+        if home and not self._tell_of(run.agent, home, "", lines):
             return
         for root in list(self._places.get(run.agent, ())):
             if (home and root == home.root) or not os.path.lexists(f"{root}/.git"):
                 continue
             if here := run.checkouts.around(root):
-                self._tell_of(run.agent, here, root)
+                self._tell_of(run.agent, here, root, lines)
         self._publishing.pop(run.agent, None)
 
-    def _tell_of(self, agent: str, here: Checkout, directory: str) -> bool:
+    def _tell_of(self, agent: str, here: Checkout, directory: str, lines: LineClaims) -> bool:
         """Report the conflicts of the worktree ``here``. Return false if they have not been computed yet.
 
         ``directory`` is the root of ``here``, or '' if the agent is working in it.
@@ -125,7 +126,7 @@ class ConflictNotices:
         new_conflicts, reminders, keys = [], [], list[str]()
         for conflict in conflicts:
             untold = [item for item in _items(conflict) if prefix + _key(conflict, item) not in told]
-            if own_items := [item for item in untold if self._is_own(agent, here, item, conflict.theirs)]:
+            if own_items := [item for item in untold if self._is_own(agent, here, item, conflict.theirs, lines)]:
                 reported_before = [
                     item
                     for item in own_items
@@ -148,7 +149,7 @@ class ConflictNotices:
         trim(self._previous, _MAX_AGENTS)
         return [clash for key, clash in previous.items() if key in told and key not in current]
 
-    def _is_own(self, agent: str, here: Checkout, item: Clash | Break, theirs: Party) -> bool:
+    def _is_own(self, agent: str, here: Checkout, item: Clash | Break, theirs: Party, lines: LineClaims) -> bool:
         """Return true if the item concerns this agent.
 
         A file concerns every agent that wrote to it. A file without uncommitted changes also concerns an agent that
@@ -158,7 +159,8 @@ class ConflictNotices:
         path = from_wire(item.our_path if isinstance(item, Break) else item.path)
         state = recorder.store.file(recorder.id, path)
         if state and any(owner.may_be(agent) for owner in state.ownership.owners):
-            return True
+            # If somebody else's claim keeps the agent out of the file, the agent must stop, and not go on.
+            return not lines.is_exclusive(agent, here, recorder, path)
         # After `synapse-git split` has moved the agent's changes to another worktree, the agent commits there, although
         # its session stays here. That worktree may be the other side of this conflict.
         works_there = bool(theirs.worktree) and self._sessions.may_work(agent, from_wire(theirs.worktree))

@@ -33,15 +33,15 @@ _MAX_TASKS = 3
 # command, because it does not ask the agent to do anything now.
 _COMMANDS = (
     "synapse-git: You are {agent}. For when the user asks, `synapse-git` has `diff [NAME]`, `turns`, "
-    "`undo [N] [--committed] [-- PATH[:LINE]]` (turn N, or the newest), `redo`, `recover [PATH]` (lost work) and "
-    "`commit -m TEXT [--turn N] [--no-corrections]` (your lines, as the user corrected them)."
+    "`undo [N] [--committed] [-- PATH[:LINE]]` (turn N, or the newest), `redo`, `recover [PATH]` (lost work), "
+    "`commit -m TEXT [--turn N] [--no-corrections]` (your lines, as the user corrected them) and "
+    "`claim PATH... --note WHY [--until-merged]` (keeps colleagues and agents out; claim before you edit)."
 )
 # These commands are complete, so that a model needs no --help.
 _BESIDE_OTHERS = """\
 You may add to, rename or reformat their lines, but not remove them. No message or stash is needed. {steps}
 A push publishes their commits too: check that their tasks allow it.
 New branch: `synapse-git split BRANCH` moves your changes to a worktree.
-Reserve a file: `synapse-git claim PATH`.
 You may change an idle agent's work if asked."""
 # The semicolon is deliberate: a failed update must not prevent the commit.
 _WITH_UPSTREAM = """\

@@ -40,12 +40,10 @@ class NeighbourNews(NamedTuple):
 
     Attributes:
         introduced: the agents whose changed files have been reported to it, in ``lines`` or earlier.
-        has_company: it knows of at least one other agent, and so has been told that it may edit the same files.
     """
 
     lines: list[str]
     introduced: Collection[str]
-    has_company: bool
 
 
 class Neighbours:
@@ -92,7 +90,7 @@ class Neighbours:
             lines.append(f"synapse-git: {loss_wording.rejection(_few(rewound))}")
         # With `passes_news`, the bookmark is stored only once this answer has been delivered.
         notices.move_bookmark(agent, here.root, bookmark, passes_news=bool(is_new or lines or newcomers or changes))
-        return NeighbourNews(lines, bookmark.with_files, bool(bookmark.introduced))
+        return NeighbourNews(lines, bookmark.with_files)
 
     def _working_sessions(self, agent: str, here: Checkout, besides: Collection[str]) -> Iterator[str]:
         """Yield the other sessions in ``here`` that are working on a prompt, and so may write at any moment."""

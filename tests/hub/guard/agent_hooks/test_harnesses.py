@@ -64,8 +64,8 @@ def test_a_starting_session_is_notified_of_others_claims(box: Box, harness: str,
     first, second = (
         SimulatedAgent(box, project, "s2", program=harness, route=InstalledHooks).start_session().text.splitlines()
     )
-    assert first.startswith("synapse-git: Others work in this checkout")
-    assert second == "  ana: docs (for 59 min more at most)"
+    assert first.startswith("synapse-git: Others have claimed these files")
+    assert second == "  ana: docs (for another 59 min)"
 
 
 @pytest.mark.parametrize("harness", variants(AGENT_PROGRAMS, short=["claude", "codex", "copilot"]))

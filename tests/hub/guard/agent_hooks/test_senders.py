@@ -42,7 +42,7 @@ def test_grok_is_greeted_once_with_the_result_of_its_first_tool(box, repo, sende
     box.done("synapse-git", "claim", "src/b.py", agent="ana", cwd=repo)
     grok = sender(MARKS["grok"], "claude", "grok")
     assert grok.send("SessionStart") == ["{}", "{}"]
-    assert "".join(grok.write(repo / "one.py")).count("Others work in this checkout") == 1
+    assert "".join(grok.write(repo / "one.py")).count("Others have claimed these files") == 1
     assert grok.write(repo / "two.py") == ["{}", "{}"]
 
 

@@ -122,6 +122,13 @@ class CheckContext:
         touched_paths = self.touched.setdefault(here.root, (here, {}))[1]
         touched_paths.update(dict.fromkeys(paths if spelled else changed_paths.in_tree(paths, here)))
 
+    def restore(self, here: Checkout, paths: Sequence[str]) -> None:
+        """Record that the call restores, stashes or unstashes ``paths``.
+
+        That cannot harm the work under a claim from another checkout, so only this checkout's claims are checked.
+        """
+        self.touch(here, self.claims.lines.claimed_here(here, changed_paths.in_tree(paths, here)), spelled=True)
+
     def earlier_effects(self, here: Checkout) -> list[tuple[Step, Effect]]:
         """Return the effects of the earlier Git steps that run in ``here``, each with its step."""
         steps = [step for step in self.earlier if step.directory and step.is_git]

@@ -125,11 +125,11 @@ def before_wait(reader: RefusedAgent, holder: str, wait: str) -> list[str]:
 def background_wait(reader: RefusedAgent, here: Checkout, conflicts: Conflicts) -> str:
     """Suggest waiting in the background for these claims.
 
-    Return '' if the agent cannot wait in that way, or if one of the holders has ended.
+    Return '' if the agent cannot wait in that way, or if nobody is left to end one of the claims.
     """
     if not reader.is_woken or not conflicts:
         return ""
-    if any(has_ended(reader.env, conflict["owner"]) for conflict in conflicts):
+    if any(ended_holders.is_abandoned(reader.env, conflict) for conflict in conflicts):
         return ""
     holders = [conflict["owner"] for conflict in conflicts]
     return _instead_of_waiting(reader, holders) or background_waits.for_claims(reader.agent, here, conflicts)

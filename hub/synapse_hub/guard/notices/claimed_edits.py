@@ -1,0 +1,107 @@
+"""Stop an agent whose script has changed a file that somebody else has claimed.
+
+An edit tool's call is refused before it runs. What a script writes is known only afterwards, so the agent gets a notice
+instead, with a command that takes the change back. Start at `tell`.
+"""
+
+from __future__ import annotations
+
+import os
+from collections import defaultdict
+from collections.abc import Sequence
+from itertools import takewhile
+
+from synapse_git.base.repo_paths import covers, from_wire, show
+from synapse_git.history.recording.recorder import Recorder
+from synapse_git.repo import uncommitted
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.spelling import Spelling
+from synapse_hub.checkouts.changed_paths import in_tree
+from synapse_hub.core.events import ForeignEditSeen
+from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.claims.checks import ClaimChecks
+from synapse_hub.guard.line_authors.work_owners import WorkOwners
+from synapse_hub.guard.notices import claim_wording
+from synapse_hub.guard.rules.model.facts import Place
+from synapse_hub.guard.rules.wording import advice
+from synapse_hub.service.services import Services
+
+_MAX_ENTRIES = 50
+# By a file's code in `git status --porcelain`, the Git command that returns the file to its state in HEAD. A file that
+# has both staged and unstaged changes has none, because the staged ones may be older than the call.
+_TAKE_BACK = {
+    **dict.fromkeys([b" M", b" D", b" T"], "restore"),
+    **dict.fromkeys([b"M ", b"D ", b"T ", b"A "], "restore --staged --worktree"),
+    b"??": "clean -f",
+}
+
+
+def tell(services: Services, work: WorkOwners, claims: ClaimChecks, run: HookRun) -> bool:
+    """Add a notice about the agent's new changes of claimed files to this answer. Return true if there is one.
+
+    Raises: CheckoutError.
+    """
+    state, notices = services.hub.state, claims.lines.sessions.notices
+    has_notice = False
+    for _, at, edit in state.foreign_edits.items():
+        key = f"claimed edit {at}"
+        if edit.agent != run.agent or notices.has_told(run.agent, key):
+            continue
+        worktree = state.worktrees.get(edit.worktree)
+        here = run.checkouts.around(from_wire(worktree.root)) if worktree else None
+        lines = _notice(work.checkout(here).recorder, claims, here, edit, services.hub.now()) if here else []
+        notices.say(run.agent, "\n".join(lines), [key])
+        has_notice |= bool(lines)
+    return has_notice
+
+
+def _notice(recorder: Recorder, claims: ClaimChecks, here: Checkout, edit: ForeignEditSeen, now: float) -> list[str]:
+    """Return the lines of the notice, or none if the change is gone or the claim has ended."""
+    paths = [path for path in Spelling(here).all(edit.paths) if _may_have_changes(recorder, path, edit.agent)]
+    tasks = {holder.key for holder in edit.holders}
+    held = [claim for path in paths for claim in claims.lines.claims_on(here, path) if claim.key in tasks]
+    if not held:
+        return []
+    lines = [f"synapse-git: Stop: you changed files in {show(here.root)} that somebody else has claimed."]
+    lines += claim_wording.describe(held, paths, now)
+    # A claim that was taken in this checkout would refuse the command.
+    is_refused = claims.lines.claimed_here(here, in_tree(paths, here))
+    is_complete = len(edit.paths) == edit.paths_total
+    if is_complete and not is_refused and (command := _take_back(recorder, here, paths, edit.agent)):
+        lines.append(f"Take your change back first:  {command}")
+    else:
+        lines.append("Do not restore those files or change them further. Tell the user what you have changed there.")
+    if not all(map(claims.persons.is_persons, held)):
+        lines.append(claim_wording.how_to_wait(claims.lines.sessions, edit.agent, here, paths))
+    return lines
+
+
+def _may_have_changes(recorder: Recorder, path: str, agent: str) -> bool:
+    state = recorder.store.file(recorder.id, path)
+    if state is None:
+        # A submodule's files are recorded separately.
+        return any(covers(submodule, path) for submodule in recorder.tree.submodules())
+    return any(owner.may_be(agent) for owner in state.ownership.owners)
+
+
+def _take_back(recorder: Recorder, here: Checkout, paths: Sequence[str], agent: str) -> str:
+    """Return a command that takes back one call's changes of ``paths`` and nothing else, or '' if there is none."""
+    if not all(_has_only_last_call(recorder, path, agent) for path in paths):
+        return ""
+    options = ["--porcelain", "-z", "--no-renames", "--untracked-files=all"]
+    by_verb = defaultdict[str, list[str]](list)
+    for row in uncommitted.ask(here.root, ["status", *options, "--", *uncommitted.specs(paths)]).split(b"\0")[:-1]:
+        by_verb[_TAKE_BACK.get(row[:2], "")].append(os.fsdecode(row[3:]))
+    if "" in by_verb:
+        return ""
+    place = Place(here.root, is_current=False)
+    return " && ".join(advice.git_on_files(place, verb, files) for verb, files in by_verb.items())
+
+
+def _has_only_last_call(recorder: Recorder, path: str, agent: str) -> bool:
+    """Return true if the agent made the file's last change, and the file matched HEAD before that tool call."""
+    stored = recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES)
+    # The entries come newest first. One that is `late` only adds a copy of an earlier change.
+    entries = [one.entry for one in stored if not one.entry.late]
+    of_call = [*takewhile(lambda entry: entry.writer.agents == (agent,) and entry.call == entries[0].call, entries)]
+    return bool(of_call) and of_call[-1].before is None
