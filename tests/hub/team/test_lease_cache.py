@@ -76,7 +76,7 @@ def member() -> Member:
 
 def claim(**more: Any) -> Claim:
     """Return the claim of `document`, with its times converted to the member's clock."""
-    return OwnerClock(ClockReading(NOW, NOW), THERE).translated(claim_of(document(**more)))
+    return OwnerClock(ClockReading(NOW, NOW), THERE).cached(claim_of(document(**more)), "b").claim
 
 
 def test_inv_mh_2_a_cached_lease_expires_a_minute_after_the_request_was_sent(member: Member) -> None:
@@ -92,6 +92,16 @@ def test_inv_mh_2_a_cached_lease_expires_no_later_than_the_claim() -> None:
     member.answered(left=30.0)
     ends = NOW + 30 * (1 - CLOCK_DRIFT_SHARE)
     assert member.covers(ends - 0.001) and not member.covers(ends, NOW) and not member.covers(NOW, ends)
+
+
+def test_a_long_claim_keeps_the_owners_end_but_allows_less_long() -> None:
+    """The allowance for drift shortens only the time for which the lease allows its holder's changes."""
+    member, left = Member(), 3 * 86_400.0
+    member.answered(left=left)
+    assert [held.lease_expires_at for held in member.claims.covering(KEY[0], "", "src", NOW + left - 1)] == [NOW + left]
+    trusted_until = NOW + left * (1 - CLOCK_DRIFT_SHARE)
+    member.claims.update([], 7, ClockReading(trusted_until - 10, trusted_until - 10))
+    assert member.covers(trusted_until - 0.01) and not member.covers(trusted_until + 0.01)
 
 
 def test_inv_mh_2_the_cache_is_not_trusted_right_after_a_start() -> None:

@@ -81,7 +81,7 @@ def _last_known(services: Services, namespace: str, owner: str) -> Holdings:
 def _inherited(claim: Claim, host: str) -> Claim:
     """Convert a cached claim to a granted one. ``host`` is the hub of the claim's holder, or '' for this hub.
 
-    For safety, a cached lease expires earlier than the real lease. So the lease is extended here.
+    A cached lease may end before the real one, since the owner's answer took time to arrive. So it is extended here.
     """
     principal = f"{host}/{_PRINCIPAL}" if host else _PRINCIPAL
     return replace(claim, principal=principal, lease_expires_at=claim.lease_expires_at + REVOCATION_SECONDS)
