@@ -211,14 +211,15 @@ def test_a_holder_is_notified_of_expired_leases(rig: Rig) -> None:
     (text,) = told(rig, "ana")
     assert text.startswith("your lease ran out on tasks t00 (d00), t01 (d01), ")
     assert text.endswith(
-        "t09 (d09) and 2 more. If you are still working on it, claim again: synapse-git claim -t t00 d00 --agent ana"
+        "t09 (d09) and 2 more. If you are still working on it, "
+        "claim again: synapse-git claim -t t00 d00 --ttl 30 --agent ana"
     )
     one, other = sorted(told(rig, "ben"))
     assert one == (
         "your lease ran out on task b1 (b1). cyd holds the task now; ask before you continue: "
         "synapse-git send --to cyd TEXT"
     )
-    assert other.endswith("claim again: synapse-git claim -t b2 b2 --agent ben")
+    assert other.endswith("claim again: synapse-git claim -t b2 b2 --ttl 30 --agent ben")
     rig.answer(take("d1", "dee", ("x",), ttl_s=30.0))
     rig.clock.at += 30
     rig.answer(take("d1", "dee", ("x",)))
