@@ -15,8 +15,8 @@ def actor(context: Context) -> str:
     return context.agent if session in ("", agent_names.session_of(context.agent)) else session
 
 
-def require(context: Context, deed: str) -> None:
-    """Refuse a coding agent's command unless the user has approved ``deed``, such as "leave the team".
+def require(context: Context, command: str, deed: str) -> None:
+    """Refuse a coding agent's ``command`` unless the user has approved ``deed``, such as "leave the team".
 
     The user is asked when the agent repeats its call. Raises: Refused.
     """
@@ -24,6 +24,6 @@ def require(context: Context, deed: str) -> None:
         return
     agent = actor(context)
     call = process_calls.own(context.hub, agent)
-    item = ApprovalItem(f"{texts.safe(agent)} would {texts.safe(deed, most=None)}.", ids=(deed,))
+    item = ApprovalItem(f"synapse-git {command} would {texts.safe(deed, most=None)}.", ids=(deed,))
     if not pending_calls.has_yes(context.hub, call, item):
         raise output.refused("NOT_OWNER", item.question, pending_calls.refuse_running(context.hub, call, [item]))
