@@ -15,9 +15,10 @@ from synapse_git.base.claim_kinds import ClaimKind
 
 
 def advice(conflicts: Iterable[Mapping[str, Any]]) -> list[str]:
-    """Return a line for each claim whose holder has long been inactive, or is on another machine.
+    """Return a line for each claim whose holder has long been inactive, or may be gone without our knowing.
 
-    A claim that an edit or a running command holds on another machine ends by itself, and needs no advice.
+    That is so on another machine, and for a claim that lasts until a merge, which may never come. A claim that an edit
+    or a running command holds on another machine ends by itself.
     """
     lines = []
     for conflict in conflicts:
@@ -25,6 +26,6 @@ def advice(conflicts: Iterable[Mapping[str, Any]]) -> list[str]:
         first, slash, _ = conflict["owner"].partition("/")
         is_elsewhere = bool(slash) and not agent_names.is_session(first)
         is_lasting = ClaimKind.of(conflict["task_id"]) is ClaimKind.EXPLICIT and not texts.ends_with_command(conflict)
-        if conflict.get("quiet_s") or (is_elsewhere and is_lasting):
+        if conflict.get("quiet_s") or conflict.get("until_merged") or (is_elsewhere and is_lasting):
             lines.append(texts.takeover(conflict))
     return lines

@@ -22,7 +22,7 @@ from synapse_git.cli.common import output, path_display, worktree_setup
 from synapse_git.cli.common.context import Context
 from synapse_git.client import claiming, hub_client
 from synapse_git.client.claim_document import Claim, ClaimReply
-from synapse_git.repo import checkout, guard_settings
+from synapse_git.repo import checkout, git_config, guard_settings
 
 _MAX_NAMED_HOLDERS = 3
 
@@ -72,6 +72,22 @@ def mention_unjoined_team(context: Context) -> None:
     here = context.checkout
     if warning := guard_settings.unjoined_team(here, guard_settings.read(here).policy):
         output.message(f"note: {warning}")
+
+
+def mention_submodules(context: Context, paths: Sequence[str]) -> None:
+    """Print a note if the claimed ``paths`` overlap a submodule, which other projects may change too."""
+    here = context.checkout.outer
+    listing = f"{here.root}/.gitmodules"
+    if not os.path.isfile(listing):
+        return
+    with suppress(SynapseError):  # the file may have a merge conflict
+        entries = git_config.read_file(listing, context.env).entries
+        folders = [entry.value for entry in entries if entry.key.endswith(".path")]
+        if claimed := [folder for folder in folders if repo_paths.common([here.fold(folder)], paths)]:
+            output.message(
+                f"note: this claim counts only in this project, "
+                f"not in other projects that have the submodule {output.listed(claimed)}"
+            )
 
 
 def _overlaps_with_shared(context: Context, granted: ClaimReply) -> Iterator[str]:

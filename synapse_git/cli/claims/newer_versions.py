@@ -1,4 +1,4 @@
-"""Warn somebody who claims a file that a colleague's branch has a newer version of it.
+"""Warn somebody who claims a file that the base branch, or a colleague's branch, has a newer version of it.
 
 The machines of a team exchange summaries ("outlines") of their unmerged changes. This module gets them from the hub,
 our background server, and compares them with the commits in this checkout.
@@ -8,30 +8,49 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import closing
 from typing import Any
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import SynapseError
-from synapse_git.client import hub_client
+from synapse_git.cli.claims import base_fetch
+from synapse_git.cli.common import output
+from synapse_git.cli.common.context import Context
+from synapse_git.client import base_versions, hub_client
+from synapse_git.repo import commit_lists, refs
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.git_objects import GitObjects
 
 _SHOWN_BRANCHES = 3
 # How far back HEAD is searched for a colleague's commits.
 _RECENT_COMMITS = 1000
+_MAX_BYTES = 32 << 20
 
 # One branch in the reply to ``GET /v2/outlines/changes``. Its `commits` are the newest unmerged commits, and `paths`
 # are all changed files. For some commits, `since` lists the files that changed after that commit.
+# `edits` has each file's changed line ranges in the commit `base`, with a digest of their new text.
 _Branch = Mapping[str, Any]
 
 
-def notes(env: Mapping[str, str], here: Checkout, claimed: Sequence[str]) -> list[str]:
-    """Return a note for each branch of another machine that has changes in ``claimed`` which this checkout lacks.
+def mention(context: Context, claimed: Sequence[str], *, may_fetch: bool = True) -> None:
+    """Print a note for each branch that has changes in ``claimed`` which this checkout lacks.
 
     An empty ``claimed`` means the whole worktree. This never raises, because the claim has already been granted.
     """
+    if context.json:
+        return
+    here, claimed = context.checkout, claimed or [repo_paths.ROOT]
+    if may_fetch:
+        base_fetch.for_unmergeable(context, claimed)
+    for note in filter(None, [base_versions.note(here, claimed), *_notes(context.hub, here, claimed)]):
+        output.message(f"note: {note}")
+
+
+def _notes(env: Mapping[str, str], here: Checkout, claimed: Sequence[str]) -> list[str]:
+    """Return the notes about the branches of other machines."""
     try:
         # If `here` is a submodule, `outer` is its superproject. Claimed paths are relative to that.
-        newer = _newer_branches(env, here.outer, claimed or [repo_paths.ROOT])
+        newer = _newer_branches(env, here.outer, claimed)
     except SynapseError as error:
         return [f"other machines were not checked for newer versions: {error}"]
     lines = [_note(branch, paths) for branch, paths in newer[:_SHOWN_BRANCHES]]
@@ -52,9 +71,6 @@ def _newer_branches(env: Mapping[str, str], here: Checkout, claimed: Sequence[st
     branches = reply.document["branches"]
     if not branches:
         return []
-    # Imported late, so that `synapse-git claim` starts faster.
-    from synapse_git.repo import commit_lists
-
     own_commits = set(commit_lists.ids(here.root, "HEAD", limit=_RECENT_COMMITS, missing="skip"))
     scope = set(claimed)
     newer = []
@@ -62,9 +78,26 @@ def _newer_branches(env: Mapping[str, str], here: Checkout, claimed: Sequence[st
         paths = _unmerged_paths(branch, own_commits)
         # Keep the paths that are claimed, or lie in a claimed directory. `spell` normalises a path as claims do.
         paths = [path for path in paths if scope.intersection(repo_paths.upwards(here.spell(path)))]
-        if paths:
+        if not all(_has_edits(here, branch, path) for path in paths):
             newer.append((branch, paths))
     return newer
+
+
+def _has_edits(here: Checkout, branch: _Branch, path: str) -> bool:
+    """Return true if HEAD has all of the branch's edits of ``path``.
+
+    After a squash merge, this checkout may never see the branch's commits. The colleague's machine still reports the
+    branch as unmerged, until she fetches.
+    """
+    from synapse_git.merging.outlines import ranges  # slow to load
+
+    edits = branch.get("edits", {}).get(path)
+    if not edits or not path.isprintable():
+        return False
+    with closing(GitObjects(here.common_dir)) as objects:
+        old = objects.read(f"{branch['base']}:{path}", _MAX_BYTES)
+        new = objects.read(f"{refs.head(here.git_dir)}:{path}", _MAX_BYTES)
+    return new is not None and {span.edit for span in ranges.diff(old, new).spans}.issuperset(map(tuple, edits))
 
 
 def _unmerged_paths(branch: _Branch, own_commits: Collection[str]) -> list[str]:

@@ -1,0 +1,124 @@
+"""Fetch the base branch, such as main, in the two cases in which the command line does so unasked.
+
+One is a wait for a claim that ends with a merge (`while_waiting`), since the hub learns of the merge only from a fetch.
+The other is a team's claim of a file that Git cannot merge (`for_unmergeable`), since work on an old version is lost.
+"""
+
+from __future__ import annotations
+
+import contextvars
+import os
+import re
+import threading
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+
+from synapse_git.base import content_kinds, files, repo_paths, texts
+from synapse_git.base.errors import SynapseError
+from synapse_git.cli.common import output, path_display
+from synapse_git.cli.common.context import Context
+from synapse_git.client import base_versions, hub_client
+from synapse_git.repo import git, git_config, no_hooks, uncommitted
+
+_TIMEOUT_S = 5.0
+_FIRST_LOOK_S = 1.0
+_INTERVAL_S = 60.0
+_MAX_FAILURES = 3
+_MAX_EXAMINED_FILES = 200
+_SNIFFED_BYTES = 8000
+
+_OPTIONS = ("--quiet", "--no-write-fetch-head", "--no-tags", "--no-recurse-submodules", "--no-auto-maintenance")
+# Without these, the user's settings could make Git move or delete other refs.
+_ONLY_ONE_REF = ("--refmap=", "--no-prune")
+# `network.run` prevents prompts in the terminal, and these prevent a dialog.
+_NO_DIALOGS = {"GIT_ASKPASS": "", "SSH_ASKPASS_REQUIRE": "never"}
+# Matches the start of a setting, as KEY=VALUE, that names a program for fetching. A URL such as `x::y` starts one too.
+_NAMES_PROGRAM = r"""(?x)
+    (core\.(sshcommand|gitproxy|askpass|alternaterefscommand) | credential\.(.*\.)?helper)=.
+    | remote\..*\.(uploadpack|vcs)=
+    | (remote\..*\.url=|url\.) (?!(https?|ssh|git|file)://) [\w+.-]+:(:|//)"""
+
+
+def fetch(context: Context, name: str = "") -> bool:
+    """Fetch the branch ``name``, or else the checkout's base. If that fails or is unsafe, say so and return false."""
+    from synapse_git.landing.destinations import network  # slow to load
+    from synapse_git.landing.model import steps
+
+    here = context.checkout.outer
+    base = base_versions.find(here)
+    if not base or not base.remote:
+        return True
+    # The name comes from another machine, and Git would expand a star in it.
+    branch = base.remote._replace(name=name) if name and "*" not in name else base.remote
+    # An agent may run a wait without approval, outside its sandbox. So start no program or hook that it could choose.
+    settings = git_config.read(here.root, context.env).entries
+    own_settings = [entry for entry in settings if entry.scope in ("local", "worktree")]
+    if any(re.match(_NAMES_PROGRAM, f"{entry.key}={entry.value}") for entry in own_settings):
+        why = "this repository's settings name a program for fetching"
+    else:
+        env = steps.without_location(context.env) | _NO_DIALOGS
+        program = [git.program(env), *no_hooks.OPTIONS, "-c", "core.fsmonitor="]
+        refspec = f"+refs/heads/{branch.name}:{branch.ref}"
+        words = [*program, "fetch", *_OPTIONS, *_ONLY_ONE_REF, "--", branch.remote, refspec]
+        done = network.run(words, here.root, env, _TIMEOUT_S)
+        if done.ok:
+            return True
+        why = done.errors[0].removeprefix("fatal: ") if done.errors else "Git has failed"
+    command = f"git fetch {texts.shell(branch.remote)}"
+    output.message(f"note: {texts.safe(branch.short)} was not fetched ({why}). To see what is new there: {command}")
+    return False
+
+
+@contextmanager
+def while_waiting(context: Context, paths: Sequence[str], wait_s: float | None) -> Iterator[None]:
+    """During the block, fetch once a minute if a claim that ends with a merge holds one of ``paths``."""
+    if not wait_s or context.is_embedded:
+        yield
+        return
+    paths, is_over = paths or [repo_paths.ROOT], threading.Event()
+    # The copied context carries `git.unconfined` into the thread.
+    thread = threading.Thread(target=contextvars.copy_context().run, args=(_keep_fetching, context, paths, is_over))
+    thread.start()
+    try:
+        yield
+    finally:
+        is_over.set()
+        thread.join()
+
+
+def _keep_fetching(context: Context, paths: Sequence[str], is_over: threading.Event) -> None:
+    here, pause_s, failures = context.checkout, _FIRST_LOOK_S, 0
+    while failures < _MAX_FAILURES:
+        if is_over.wait(pause_s):
+            return
+        pause_s = _INTERVAL_S
+        with suppress(SynapseError):  # the wait itself reports a hub or a checkout that is gone
+            verdict = hub_client.judge(context.hub, context.agent, here.namespace(), here.tree(), paths)
+            names = {claim.get("base", "") for claim in verdict.document["conflicts"] if claim.get("until_merged")}
+            for name in sorted(names):
+                failures = 0 if fetch(context, name) else failures + 1
+    output.message("note: this wait goes on, but fetches no more. It may miss the merge until you fetch")
+
+
+def for_unmergeable(context: Context, paths: Sequence[str]) -> None:
+    """In a team, fetch the base if Git cannot merge one of the files under the claimed ``paths``."""
+    here = context.checkout.outer
+    with suppress(SynapseError):  # the claim is granted
+        if not context.is_embedded and here.project() and _has_unmergeable(here.root, paths):
+            fetch(context)
+
+
+def _has_unmergeable(root: str, paths: Sequence[str]) -> bool:
+    """Return true if one of the first files under ``paths`` is binary, by its content or by its attributes."""
+    names = path_display.spelling().all(paths)
+    if any(os.path.isdir(f"{root}/{name}") for name in names):
+        listing = uncommitted.ask(root, ["ls-files", "-z", "--", *uncommitted.specs(names)])
+        names = repo_paths.from_bytes(listing).split("\0")[:-1]
+    names = names[:_MAX_EXAMINED_FILES]
+    for name in names:
+        with suppress(OSError):
+            if content_kinds.is_binary_to_git(files.read(f"{root}/{name}", _SNIFFED_BYTES)):
+                return True
+    # Git prints three fields for each file: the path, the attribute's name, and its value.
+    printed = git.output(root, "check-attr", "-z", "merge", "--", *names) if names else ""
+    return not {"unset", "binary", "lfs"}.isdisjoint(printed.split("\0")[2::3])

@@ -1,0 +1,92 @@
+"""Find the claimed files of which the base branch has a newer version than the checkout.
+
+The "base" is the long-lived branch, such as main, that the checkout's branch will be merged into. Nothing here fetches.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from contextlib import suppress
+from typing import NamedTuple
+
+from synapse_git.agents.background_waits import GO_ON
+from synapse_git.base import repo_paths, texts
+from synapse_git.base.errors import CheckoutError
+from synapse_git.repo import bases, checkout, commit_logs, git, reflogs, refs, remotes
+from synapse_git.repo.branch_refs import LOCAL, Ref
+from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.remotes import RemoteBranch
+
+_MERGE = "The base branch has a newer version than your checkout: first merge that branch, or rebase on it."
+_FETCH = "If a colleague held it, their change is not here yet: first run git fetch, and look at what they changed."
+
+
+class CheckoutBase(NamedTuple):
+    """The base of a checkout: the ``ref`` to compare with, and the branch on a ``remote`` that it comes from."""
+
+    ref: Ref
+    remote: RemoteBranch | None
+
+
+def find(here: Checkout) -> CheckoutBase | None:
+    """Return the base of the checkout's HEAD, or None before the first commit. Raises: CheckoutError."""
+    known, branch, tip = bases.read(here.common_dir), refs.branch(here.git_dir), refs.head(here.git_dir)
+    lines, project = known.mainlines, here.project()
+    if not tip or not lines.main:
+        return None
+    head_ref = LOCAL + branch if branch else reflogs.head_ref(here.common_dir, here.git_dir)
+    line = known.of(head_ref, tip).line
+    remote = lines.remote_branch(line.published.name)
+    # In a fork, the base may track the fork, while the team's work is merged on another remote.
+    team_urls = set(map(checkout.canonical, project.remotes if project else ()))
+    for name in (remote.remote, *lines.remotes) if remote else lines.remotes:
+        if checkout.canonical(here.settings.get(f"remote.{name}.url", "")) in team_urls:
+            remote = RemoteBranch(name, line.name)
+            return CheckoutBase(lines.refs.get(remote.ref, line.published), remote)
+    is_local_base = line.local is not None and line.local.name == head_ref
+    return CheckoutBase(lines.target(line, by_pr=is_local_base or remotes.uses_pull_requests(here.settings)), remote)
+
+
+def note(here: Checkout, claimed: Collection[str]) -> str:
+    """Say which files under ``claimed`` are newer on the base, and how to get them. Return '' if there is none.
+
+    An empty ``claimed`` means the whole worktree. This never raises, because the claim has already been granted.
+    """
+    base, paths = None, []
+    with suppress(CheckoutError):
+        # If `here` is a submodule, `outer` is its superproject. Claimed paths are relative to that.
+        if base := find(here.outer):
+            paths = _newer_paths(here.outer, base.ref.commit, claimed or [repo_paths.ROOT])
+    if not base or not paths:
+        return ""
+    command = f"git merge {texts.shell(base.ref.short)}"
+    if base.remote and base.remote.ref == base.ref.name:
+        # The last fetch may be old, and a pull brings what has been merged since.
+        command = f"git pull --no-rebase {texts.shell(base.remote.remote)} {texts.shell(base.remote.name)}"
+    shown = texts.few([repo_paths.show(path) for path in paths])
+    return f"{texts.safe(base.ref.short)} has a newer version of {shown}. Get it before you edit: {command}"
+
+
+def after_wait(here: Checkout, paths: Collection[str]) -> str:
+    """Tell an agent how to go on once ``paths`` are free. The text names no branch, so it is safe in a prompt."""
+    if note(here, paths):
+        return f"{_MERGE} {GO_ON}"
+    # In a team, the file may have changed on another machine.
+    return GO_ON if here.project() is None else f"{_FETCH} {GO_ON}"
+
+
+def _newer_paths(here: Checkout, base_commit: str, claimed: Collection[str]) -> list[str]:
+    """List the files under ``claimed`` that the base has changed to a version which HEAD's branch has never had."""
+    repository, scope = git.offline(here.root), set(claimed)
+    if base_commit == refs.head(here.git_dir):
+        return []
+    listing = git.start(repository, "diff", "--no-renames", *commit_logs.RAW_DIFF, f"HEAD...{base_commit}", "--")
+    fields = repo_paths.from_bytes(listing.result()).split("\0")
+    changed = []
+    for facts, path in zip(fields[::2], fields[1::2], strict=False):
+        _old_mode, _mode, _old_blob, blob, _letter = facts.split()
+        if scope.intersection(repo_paths.upwards(here.spell(path))):
+            changed.append((path, blob))
+    # After a squash merge or a cherry-pick, the base has this branch's own version in another commit.
+    own_versions = commit_logs.written_blobs(repository, "HEAD", f"^{base_commit}") if changed else set()
+    return [path for path, blob in changed if (path, blob) not in own_versions]
