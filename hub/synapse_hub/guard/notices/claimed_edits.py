@@ -11,6 +11,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 from itertools import takewhile
 
+from synapse_git.base import texts
 from synapse_git.base.repo_paths import covers, from_wire, show
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.repo import uncommitted
@@ -62,13 +63,13 @@ def _notice(recorder: Recorder, claims: ClaimChecks, here: Checkout, edit: Forei
     held = [claim for path in paths for claim in claims.lines.claims_on(here, path) if claim.key in tasks]
     if not held:
         return []
-    lines = [f"synapse-git: Stop: you changed files in {show(here.root)} that somebody else has claimed."]
+    lines = [f"synapse-git: Stop: you changed {texts.few([*map(show, paths)])}, which somebody else has claimed."]
     lines += claim_wording.describe(held, paths, now)
     # A claim that was taken in this checkout would refuse the command.
     is_refused = claims.lines.claimed_here(here, in_tree(paths, here))
     is_complete = len(edit.paths) == edit.paths_total
     if is_complete and not is_refused and (command := _take_back(recorder, here, paths, edit.agent)):
-        lines.append(f"Take your change back first:  {command}")
+        lines.append(f"Take it back first:  {command}")
     else:
         lines.append("Do not restore those files or change them further. Tell the user what you have changed there.")
     if not all(map(claims.persons.is_persons, held)):

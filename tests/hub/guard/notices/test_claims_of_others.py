@@ -25,7 +25,7 @@ def prompt(agent):
 
 
 def take_back_command(told):
-    found = re.search(r"Take your change back first:  (.*)", told)
+    found = re.search(r"Take it back first:  (.*)", told)
     return found[1] if found else ""
 
 

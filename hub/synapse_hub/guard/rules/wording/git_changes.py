@@ -21,6 +21,7 @@ from typing import Any
 from synapse_git.agents import ended_holders, rights
 from synapse_git.agents.rights import Relation
 from synapse_git.base import repo_paths, texts
+from synapse_git.client import gone_holders
 from synapse_git.repo import project_hooks
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
@@ -72,8 +73,7 @@ def about_holders(change: GitChange, harms: Sequence[Harm], reader: RefusedAgent
     if not context.by_agent:
         address = reader.short_address(holder)
         way = holder_advice.about_command(conflicts[0]) if is_held_by_command else holder_advice.ask(address)
-        # `quiet_s` is how long a holder has been inactive, if the hub reports it as such.
-        return [way, *(texts.takeover(conflict) for conflict in conflicts if conflict.get("quiet_s"))]
+        return [way, *gone_holders.advice(conflicts)]
     # If the commit includes others' files by accident, the agent should leave those out instead of waiting for them. It
     # then only waits for explicit claims.
     awaited = problems.explicit_conflicts(problem) if harms else conflicts

@@ -62,7 +62,7 @@ def test_a_review_needs_one_approval_and_the_holder_is_notified(box, repo, write
 
     told = writer.heard_by_next_call()
     assert "scratch.txt. Keep it that way" in told
-    for false_or_stale in ("recover", "was refused", "committed together", "Take it back"):
+    for false_or_stale in ("recover", "was refused", "committed together", "Stop: you changed"):
         assert false_or_stale not in told + edited.told
     assert f"# {reviewer.name}: 1 file" not in box.done("synapse-git", "diff")
     box.done("synapse-git", "recover", "scratch.txt")
@@ -255,7 +255,7 @@ def test_an_approval_about_lines_does_not_cover_dropping_a_commit(box, writer, r
 
 def test_the_mover_of_the_holders_file_is_not_blamed_and_commits_only_the_move(box, writer, reviewer):
     moved = reviewer.run("git mv src/a.py src/moved.py")
-    assert moved.ok and "Take it back" not in moved.told + reviewer.heard_by_next_call()
+    assert moved.ok and "Stop: you changed" not in moved.told + reviewer.heard_by_next_call()
     assert reviewer.run("synapse-git commit -m move").decision is Decision.ALLOW
     assert box.done("git", "show", "--name-status", "--format=").split() == ["R100", "src/a.py", "src/moved.py"]
     assert "src/moved.py" in box.done("synapse-git", "diff", "--stat", writer.name)

@@ -30,7 +30,7 @@ def holders(box):
 
 def test_each_agent_commits_its_own_lines_and_the_claim_passes_on(box, pair):
     one, two = pair
-    assert "Take it back" not in two.edit(FILE, "line(9)\n", "by two\n").told
+    assert "Stop: you changed" not in two.edit(FILE, "line(9)\n", "by two\n").told
     assert holders(box) == ["claude-1"]
     for agent, other in ((one, "claude-2"), (two, "claude-1")):
         denied = agent.run(f"git add {FILE} && git commit -qm both", check=False).refusal
