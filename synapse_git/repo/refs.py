@@ -6,6 +6,7 @@ list of tables changes. Every function may then raise `git.GitFailed` or `git.Gi
 
 from __future__ import annotations
 
+import glob
 import os
 from contextlib import suppress
 from functools import lru_cache
@@ -59,6 +60,18 @@ def branches_stamp(shared_dir: str) -> tuple[object, ...]:
     """
     names = (_TABLES, "packed-refs", "refs/heads", "refs/remotes/origin")
     return tuple(_file_stamp(f"{shared_dir}/{name}") for name in names)
+
+
+def all_refs_stamp(shared_dir: str) -> list[object]:
+    """Return a value that changes with any ref, any worktree's HEAD and any upstream. This starts no process.
+
+    Git renames a file into place to move a ref, which changes the folder of that file.
+    """
+    folders = [folder for folder, _, _ in os.walk(f"{shared_dir}/refs")]
+    paths = [*folders, f"{shared_dir}/packed-refs", f"{shared_dir}/config"]
+    for git_dir in (shared_dir, *glob.glob(f"{glob.escape(shared_dir)}/worktrees/*")):
+        paths += [f"{git_dir}/{name}" for name in ("HEAD", _TABLES, "rebase-merge", "rebase-apply", "sequencer")]
+    return [*map(_file_stamp, paths)]
 
 
 def branch(git_dir: str) -> str:

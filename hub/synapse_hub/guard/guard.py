@@ -18,6 +18,7 @@ from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.sessions.registry import Sessions
+from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.service.services import Services
 
 
@@ -32,6 +33,7 @@ class Guard:
     authorship: Authorship
     presence: Presence
     claims: ClaimChecks
+    loop: EventLoop
 
     def works_in(self, agent: str, here: Checkout) -> bool:
         """Return true if ``agent`` was started in this checkout, created it as a worktree, or has written in it."""

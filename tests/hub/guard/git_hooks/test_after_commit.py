@@ -145,23 +145,30 @@ def test_a_merge_releases_claims_in_the_merged_branchs_checkout(box: Box, repo: 
     _await(box, {"t1": ["src/b.py"]})
 
 
-@pytest.mark.parametrize("merged_in", ["submodule", "worktree"])
-def test_a_merge_in_a_submodule_releases_claims_in_both_its_checkouts(box: Box, repo: Path, merged_in: str) -> None:
+@pytest.mark.parametrize("committed_in", ["submodule", "worktree"])
+def test_a_merge_in_a_submodule_releases_the_claim_of_the_branch(box: Box, repo: Path, committed_in: str) -> None:
     """One checkout lies in the superproject's tree. The other is a linked worktree of the submodule."""
     box.done("git", "-c", "protocol.file.allow=always", "submodule", "--quiet", "add", box.init("../seed"), "lib")
     allowed(box.synapse("install"))
     box.done("git", "config", "synapse.guard.releaseOn", "merge")
     inner, linked = repo / "lib", repo.parent / "linked"
     box.done("git", "config", "synapse.guard.releaseOn", "merge", cwd=inner)
-    box.done("git", "worktree", "add", "-q", linked, "-b", "side", cwd=inner)
-    into, origin = (inner, linked) if merged_in == "submodule" else (linked, inner)
-    claim(box, "ana", "lib/src/a.py", "lib/src/b.py", task="inner")
-    claim(box, "ana", "src/a.py", "src/b.py", cwd=linked, task="linked")
+    box.done("git", "switch", "-qc", "side", cwd=inner)
+    box.done("git", "worktree", "add", "-q", linked, "main", cwd=inner)
+    into, origin = linked, inner
+    if committed_in == "worktree":
+        box.done("git", "switch", "-qc", "other", cwd=linked)
+        box.done("git", "switch", "-q", "main", cwd=inner)
+        into, origin = inner, linked
+    claim(box, "ana", "lib/src/a.py", "lib/src/b.py", task="submodule")
+    claim(box, "ana", "src/a.py", "src/b.py", cwd=linked, task="worktree")
+    expected = _held(box)
+    expected[committed_in].pop(0)
     box.write("src/a.py", cwd=origin)
     allowed(box.git("commit", "-qam", "x", agent="ana", cwd=origin))
     source = box.done("git", "rev-parse", "HEAD", cwd=origin).strip()
     allowed(box.git("merge", "-q", "--no-ff", "--no-edit", source, agent="ana", cwd=into))
-    _await(box, {"inner": ["lib/src/b.py"], "linked": ["src/b.py"]})
+    _await(box, expected)
 
 
 # ---- evidence ----

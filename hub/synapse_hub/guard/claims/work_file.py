@@ -1,0 +1,50 @@
+"""Store the `Work` of this machine's claims, so that it outlasts the hub."""
+
+from __future__ import annotations
+
+import threading
+from contextlib import suppress
+
+import msgspec
+
+from synapse_git.base.versioned_files import Format, NewerFile
+from synapse_git.repo.branch_refs import LOCAL
+from synapse_hub.core.claim import TaskKey
+from synapse_hub.guard.claims.work_tracking import Work
+from synapse_hub.service.known_merges import KnownMerges
+
+_FORMAT = Format(version=1, max_bytes=64 << 20)
+
+
+class WorkFile:
+    """The file in the hub's ``state`` directory. It also keeps `KnownMerges.branches` current. Thread-safe."""
+
+    def __init__(self, state: str, known: KnownMerges) -> None:
+        self._path = f"{state}/claim-work.json"
+        self._known = known
+        self._lock = threading.Lock()
+        self._saved: dict[TaskKey, object] = {}
+
+    def read(self) -> dict[TaskKey, dict[str, Work]]:
+        """Return each claim's work by repository. A damaged file counts as empty."""
+        stored = []
+        with suppress(NewerFile, msgspec.ValidationError):
+            stored = msgspec.convert(_FORMAT.read(self._path).get("claims", []), list[tuple[TaskKey, dict[str, Work]]])
+        for key, works in stored:
+            self._note(key, works)
+        return dict(stored)
+
+    def put(self, key: TaskKey, works: dict[str, Work]) -> None:
+        """Save a claim's work, or forget the claim if ``works`` is empty. Raises: NewerFile, OSError."""
+        with self._lock:
+            before = self._saved.get(key)
+            self._note(key, works)
+            if before != self._saved.get(key):
+                _FORMAT.write(self._path, {"claims": [*self._saved.items()]})
+
+    def _note(self, key: TaskKey, works: dict[str, Work]) -> None:
+        refs = (ref for work in works.values() for ref in (work.granted_on, *work.branches))
+        self._known.branches[key] = {ref.removeprefix(LOCAL) for ref in refs if ref.startswith(LOCAL)}
+        self._saved[key] = msgspec.to_builtins(works)
+        if not works:
+            del self._saved[key], self._known.branches[key]

@@ -1,0 +1,240 @@
+"""Track the commits that a claim protects in one repository, and tell which of them the base lacks.
+
+The "base" is the long-lived branch, such as main, that a branch will be merged into. A claim's "work" is what anybody
+commits under its paths, on the branches on which its holder has changed them. Start reading at `survey`.
+
+A merged branch looks just like a new one, and it is often deleted. So `Work` remembers each branch as it was when it
+last had unmerged work. A merge is proved by `merged_branches`, as for `tidy`. Paths are spelled as in Git. Functions
+may raise `CheckoutError`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from functools import cache, partial
+from typing import NamedTuple
+
+import msgspec
+
+from synapse_git.merging import merged_branches
+from synapse_git.repo import (
+    ancestry,
+    bases,
+    commit_lists,
+    commit_logs,
+    earlier_tips,
+    file_versions,
+    git,
+    operations,
+    pushed_branches,
+    reflogs,
+    refs,
+    team_remotes,
+)
+from synapse_git.repo.branch_refs import FETCHED, LOCAL, Ref
+from synapse_git.repo.checkout import Checkout, all_git_dirs
+
+# Returns those of the given files that a claim covers.
+Covered = Callable[[Collection[str]], set[str]]
+
+
+class BranchWork(msgspec.Struct, frozen=True):
+    """The commits ``fork..tip`` of a branch, which its base lacked, and its claimed ``files``.
+
+    ``bases`` has several names if the base could be any of them.
+    """
+
+    bases: tuple[str, ...]
+    fork: str
+    tip: str
+    files: frozenset[str]
+
+
+class Work(msgspec.Struct):
+    """What the hub remembers of one claim in one repository. Refs have their full names.
+
+    Attributes:
+        git_dirs: the checkouts in which the claim was taken, or in which its holder has changed its files.
+        granted_on: the ref that was checked out at the grant.
+        branches: the holder's local branches and detached HEADs, each with the ref that it was pushed to, or ''.
+        changes: the work on each of those local and pushed refs.
+        older_stashes: the stash entries from before the grant.
+    """
+
+    git_dirs: set[str] = set()
+    granted_on: str = ""
+    branches: dict[str, str] = {}
+    changes: dict[str, BranchWork] = {}
+    older_stashes: list[str] = []
+
+
+class Unmerged(NamedTuple):
+    """The ``files`` of a branch that ``base`` lacks. ``fork`` is the branch's last merged commit."""
+
+    base: Ref
+    fork: str
+    files: set[str]
+
+
+class Branches:
+    """A repository's branches at one moment. All claims share its cached answers."""
+
+    def __init__(self, here: Checkout) -> None:
+        self.common_dir = here.common_dir
+        self.known = bases.read(here.common_dir)
+        self.lines = self.known.mainlines
+        self.is_in_team = here.project() is not None
+        self.heads = {git_dir: head_of(git_dir) for git_dir in all_git_dirs(here.common_dir)}
+        self.diff = cache(partial(file_versions.changed, git.offline(here.common_dir)))
+        self.contains = cache(partial(ancestry.contains, here.common_dir, if_missing=False))
+        self._lacking = cache(self._find_lacking)
+        self._teams_remotes = team_remotes.names(here, self.lines)
+
+    def tip(self, ref: str) -> str:
+        """Return the commit of a branch or a detached HEAD, or '' if it is gone."""
+        if ref in self.lines.refs:
+            return self.lines.refs[ref].commit
+        return next((refs.head(git_dir) for git_dir, head in self.heads.items() if head == ref), "")
+
+    def targets(self, names: Collection[str], ref: str = "") -> list[Ref]:
+        """List the refs of the bases ``names`` in which the work of ``ref`` counts as merged."""
+        if self.is_in_team:
+            fetched = (f"{FETCHED}{remote}/{name}" for name in names for remote in self._teams_remotes[:1])
+            return [self.lines.refs[name] for name in fetched if name in self.lines.refs]
+        lines = (line for name in names if (line := self.lines.by_name.get(name)))
+        return [target for line in lines for target in line.refs if target.name != ref]
+
+    def bases_of(self, ref: str, tip: str) -> tuple[str, ...]:
+        return tuple(line.name for line in self.known.of(ref, tip).lines)
+
+    def pushed(self, ref: str) -> str:
+        """Return the remote-tracking ref to which a local ref was pushed, or ''."""
+        if found := pushed_branches.find(self.known, ref.removeprefix(LOCAL)):
+            return found.ref
+        # `git push origin HEAD:other-name` leaves no other trace than a remote branch at the same commit.
+        tip = self.tip(ref)
+        copies = (name for name, copy in self.lines.refs.items() if copy.commit == tip and name.startswith(FETCHED))
+        return next((name for name in copies if not self.lines.of_ref(name)), "")
+
+    def unmerged(self, ref: str, change: BranchWork, covered: Covered) -> Unmerged | None:
+        """Compare the work of ``ref`` with its base. Return None if there is no base to compare with."""
+        found = []
+        for base in self.targets(change.bases, ref):
+            fork, files = self._lacking(change.fork, change.tip, base.commit)
+            found.append(Unmerged(base, fork, covered(files)))
+        return min(found, key=lambda unmerged: len(unmerged.files), default=None)
+
+    def _find_lacking(self, fork: str, tip: str, base: str) -> tuple[str, set[str]]:
+        part = merged_branches.merged_part(self.common_dir, tip, base)
+        # The base has the very commits of the branch, but it may have reverted them since.
+        if fork and part.base == tip:
+            part = merged_branches.part_still_merged(self.common_dir, fork, tip, base)
+        last = part.last or base
+        changed = {*(file.path for file in self.diff(last, tip)), *dict(part.taken_back)}
+        return last, changed.intersection(file.path for file in self.diff(base, tip))
+
+
+def head_of(git_dir: str) -> str:
+    """Return the ref of the branch that is checked out, or the name of the detached HEAD."""
+    branch = refs.branch(git_dir)
+    return LOCAL + branch if branch else reflogs.head_ref(refs.common_dir(git_dir), git_dir)
+
+
+def _note_checkout(work: Work, now: Branches, git_dir: str, covered: Covered) -> None:
+    """Track the branch of a holder's checkout if it has unmerged commits under the claim that were made there.
+
+    A colleague's branch that is only checked out, or built upon, is not the holder's work.
+    """
+    ref = now.heads[git_dir]
+    if ref in work.branches or operations.is_in_series(git_dir) or not (tip := now.tip(ref)):
+        return
+    excluded = [f"^{base.commit}" for base in now.targets(now.bases_of(ref, tip), ref)]
+    commits = commit_logs.with_paths(now.common_dir, tip, *excluded) if excluded else []
+    if relevant := {commit.id for commit in commits if covered(commit.paths)}:
+        logs = reflogs.read(now.common_dir, [ref, reflogs.head_ref(now.common_dir, git_dir)])
+        if any(move.is_new_commit and move.commit in relevant for log in logs.values() for move in log):
+            work.branches[ref] = ""
+
+
+def note_commit(work: Work, now: Branches, ref: str, commit: str, covered: Covered) -> None:
+    """Track the branch on which the holder has just made ``commit``, if that changes a claimed file."""
+    if commit and (files := covered(commit_logs.paths(now.common_dir, commit, ancestors=False))):
+        work.branches.setdefault(ref, "")
+        names, parents = now.bases_of(ref, commit), commit_lists.parents(now.common_dir, commit, ancestors=False)
+        # A script may commit and merge at once, so that `survey` never sees the commit unmerged.
+        if parents[commit] and any(now.contains(base.commit, commit) for base in now.targets(names, ref)):
+            _remember(work, now, ref, BranchWork(names, parents[commit][0], commit, frozenset(files)), covered)
+
+
+def survey(work: Work, now: Branches, covered: Covered) -> dict[str, Unmerged | None]:
+    """Bring ``work`` up to date, and compare each of its `Work.changes` with the base."""
+    for git_dir in sorted(work.git_dirs & now.heads.keys()):
+        if not work.granted_on:
+            work.granted_on, work.older_stashes = now.heads[git_dir], refs.stash(now.common_dir)
+        _note_checkout(work, now, git_dir, covered)
+    for local, pushed in work.branches.items():
+        work.branches[local] = now.pushed(local) or pushed
+        for ref in (local, work.branches[local]):
+            if tip := now.tip(ref):
+                _follow(work, now, ref, BranchWork(now.bases_of(local, tip), "", tip, frozenset()), covered)
+    for ref, change in list(work.changes.items()):
+        work.changes[ref] = msgspec.structs.replace(change, files=frozenset(covered(change.files)))
+        if not work.changes[ref].files or any(
+            _replaces(work, now, other, ref) for other in work.changes.keys() - {ref}
+        ):
+            del work.changes[ref]
+    return {ref: now.unmerged(ref, change, covered) for ref, change in work.changes.items()}
+
+
+def _follow(work: Work, now: Branches, ref: str, branch: BranchWork, covered: Covered) -> None:
+    """Remember the unmerged work of ``ref``, or forget the work that the branch itself has dropped."""
+    unmerged, earlier = now.unmerged(ref, branch, covered), work.changes.get(ref)
+    if unmerged and unmerged.files:
+        _remember(
+            work, now, ref, BranchWork(branch.bases, unmerged.fork, branch.tip, frozenset(unmerged.files)), covered
+        )
+    elif unmerged and earlier and not now.contains(unmerged.base.commit, earlier.tip):
+        # The branch has nothing left to merge. If the base lacks its earlier work, that was reset or reverted.
+        before = now.unmerged(ref, earlier, covered)
+        work.changes[ref] = msgspec.structs.replace(earlier, files=earlier.files - (before or unmerged).files)
+
+
+def _remember(work: Work, now: Branches, ref: str, change: BranchWork, covered: Covered) -> None:
+    """Replace the work of ``ref``, but keep the names of its files that are merged by now."""
+    earlier = work.changes.get(ref)
+    if earlier and (unmerged := now.unmerged(ref, earlier, covered)):
+        change = msgspec.structs.replace(change, files=change.files | (earlier.files - unmerged.files))
+    work.changes[ref] = change
+
+
+def _replaces(work: Work, now: Branches, other: str, ref: str) -> bool:
+    """Return true if the work of ``ref`` goes on in ``other``, so that only the merge of ``other`` matters."""
+    tip = work.changes[ref].tip
+    # A reviewer may have corrected the holder's lines on the pushed branch.
+    if other == work.branches.get(ref):
+        return now.contains(work.changes[other].tip, tip)
+    # Without a team, work is done once it is merged into the local main. That need not be pushed.
+    if not now.is_in_team and now.lines.of_ref(ref):
+        return not now.lines.of_ref(other)
+    # The branch was renamed, or a detached HEAD was given a name.
+    return not now.tip(ref) and bool(now.tip(other)) and tip in earlier_tips.of_ref(now.common_dir, other)
+
+
+def checkouts_with(work: Work, now: Branches) -> list[str]:
+    """List the git dirs of the checkouts whose uncommitted changes count as the claim's work."""
+    return [git_dir for git_dir, ref in now.heads.items() if git_dir in work.git_dirs or ref in work.branches]
+
+
+def put_aside(work: Work, now: Branches, covered: Covered) -> set[str]:
+    """Return the claimed files whose changes may be in neither a branch nor a checkout for the moment.
+
+    Those are stashed after the grant, as is usual before a pull, or they are being rebased.
+    """
+    files = set[str]()
+    if any(map(operations.is_in_series, checkouts_with(work, now))):
+        files.update(*(change.files for change in work.changes.values()))
+    for entry in set(refs.stash(now.common_dir)).difference(work.older_stashes):
+        changed, _index, *untracked = commit_lists.parents(now.common_dir, entry, ancestors=False)[entry]
+        files.update(file.path for file in now.diff(changed, entry))
+        files.update(*(commit_logs.paths(now.common_dir, commit) for commit in untracked))
+    return covered(files)

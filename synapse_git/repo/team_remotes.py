@@ -1,0 +1,26 @@
+"""Find the remotes of a clone that lead to its team's repository, and not to a fork or a mirror."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+
+from synapse_git.repo.checkout import Checkout, canonical
+from synapse_git.repo.mainlines import Mainlines
+
+
+def names(here: Checkout, lines: Mainlines) -> list[str]:
+    """List the team's remotes, with the main branch's own remote first. Raises: CheckoutError."""
+    # A submodule has its superproject's team, but not its remote.
+    project = None if here.prefix else here.project()
+    teams_urls = addresses(here, project.remotes if project else ())
+    usual = [lines.remote_main.remote] if lines.remote_main else []
+    matching = [name for name in (*usual, *lines.remotes) if addresses(here, here.remotes(name)) & teams_urls]
+    # A clone that joined by `synapse.namespace` knows the remote by another URL, such as an ssh alias.
+    return [*dict.fromkeys(matching)] or usual
+
+
+def addresses(here: Checkout, urls: Sequence[str]) -> set[str]:
+    """Normalise URLs for comparison. A directory may be named by a relative path, or through a link."""
+    directories = filter(os.path.isdir, (os.path.join(here.root, url) for url in urls))
+    return set(map(canonical, [*urls, *map(os.path.realpath, directories)]))
