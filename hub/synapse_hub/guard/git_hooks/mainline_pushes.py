@@ -50,9 +50,9 @@ def updates(call: HookCall, here: Checkout) -> Iterator[MainlineUpdate]:
             yield MainlineUpdate(branch, old, new, frozenset(tip for name, tip in tips if name != branch))
 
 
-def new_versions(here: Checkout, update: MainlineUpdate) -> list[FileVersion]:
-    """List the files that an update changes, except those that end up as another mainline has them."""
-    files = set(file_versions.changed(here.root, update.old, update.new))
+def not_promoted(here: Checkout, update: MainlineUpdate, changed: Sequence[FileVersion]) -> list[FileVersion]:
+    """Return the ``changed`` files of an update, except those that end up as another mainline has them."""
+    files = set(changed)
     for tip in update.others:
         files -= {file for file in file_versions.changed(here.root, update.old, tip) if file.oid}
         # An old release branch lacks every newer file. So a deletion passes only if that branch has made it too.
