@@ -69,10 +69,10 @@ def test_doctor_gives_a_working_fix_for_an_owner_that_cannot_listen(box):
 
 def test_an_unchecked_commit_or_push_is_reported_as_unchecked_not_as_an_override(team):
     a, b = team
+    b.stop_hub()  # so that it does not hear of the claim
     a.done("synapse-git", "claim", "src/a.py", agent="ana")
-    until(lambda: "a/ana" in b.synapse("status", "--all-hosts").out, PROMPTLY_S)
     a.stop_hub()
-    assert "At the last contact, a/ana held src/a.py" in b.commit("src/a.py", "ben").err
+    assert "this change was not checked" in b.commit("src/a.py", "ben").err
     pushed = b.git("push", "-q", "origin", "HEAD:topic")
     assert pushed.code == 0 and "this push was not checked" in pushed.err and "working on" not in pushed.err
     a.done("synapse-git", "hub", "start")

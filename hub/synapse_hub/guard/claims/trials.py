@@ -6,11 +6,7 @@ check of paths against the claims; see `service.verdicts.Trial`.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
-from synapse_git.base import repo_paths, texts
-from synapse_git.repo.checkout import Checkout
-from synapse_git.repo.spelling import Spelling
+from synapse_git.base import texts
 from synapse_hub.core.name_ownership import name_owned_refusal
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.guard.claims.problems import Problem
@@ -43,16 +39,6 @@ def problem_of(services: Services, rejected: Rejected) -> Problem:
     return problem_document(rejected.refusal, services.hub.state.seq, services.hub.now())
 
 
-def why_unchecked(services: Services, here: Checkout, paths: Sequence[str], why: str) -> str:
-    """Return the end of a sentence which says that a change was not checked against other machines' claims.
-
-    If one of ``paths`` was claimed at the last contact with the team, the text also names the holder.
-    """
-    namespace = here.namespace()
-    text = f"was not checked against the claims of other machines: {texts.safe(why, most=None)}."
-    cache = services.leases.of(services.team.resolve(namespace).owner)
-    for path in paths:
-        if held := cache.of_others(namespace, here.tree(), path, services.hub.now()):
-            shown = repo_paths.show(Spelling(here).of(path))
-            return f"{text} At the last contact, {texts.safe(held[0].owner)} held {shown}."
-    return text
+def why_unchecked(why: str) -> str:
+    """Return the end of a sentence which says that a change was not checked against other machines' claims."""
+    return f"was not checked against the claims of other machines: {texts.safe(why, most=None)}."

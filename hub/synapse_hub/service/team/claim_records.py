@@ -6,21 +6,16 @@ in which worktree each path was claimed, and which releases and handoffs the own
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Collection, Iterable, Sequence
 
 import msgspec
 from msgspec.structs import replace
 
-from synapse_git.base import files
 from synapse_git.base.repo_paths import ROOT, WirePath, from_wire, paths_to_wire, upwards
 from synapse_hub.core.claim import Claim
+from synapse_hub.service.team import saved_files
 
 FILE = "team-claims.json"
-_FORMAT = 1
-_MAX_BYTES = 64 << 20
-
-log = logging.getLogger("synapse_hub")
 
 
 class ClaimRecord(msgspec.Struct, frozen=True):
@@ -120,8 +115,7 @@ def _encoded(paths: Iterable[str]) -> tuple[WirePath, ...]:
     return tuple(paths_to_wire(sorted(paths)))
 
 
-class _Stored(msgspec.Struct):
-    format: int
+class _Stored(saved_files.Stored):
     records: Sequence[ClaimRecord]
 
 
@@ -130,26 +124,11 @@ def read(directory: str) -> Sequence[ClaimRecord]:
 
     A damaged file is logged and ignored. That is safe, since without the records, claims only last longer.
     """
-    try:
-        stored = msgspec.json.decode(files.read(f"{directory}/{FILE}", _MAX_BYTES), type=_Stored)
-    except FileNotFoundError:
-        return ()
-    except (OSError, msgspec.MsgspecError) as error:
-        log.warning("%s cannot be read, and is ignored: %s", FILE, error)
-        return ()
-    if stored.format != _FORMAT:
-        log.warning("%s is of a later release, and is ignored", FILE)
-        return ()
-    return stored.records
+    stored = saved_files.read(f"{directory}/{FILE}", _Stored)
+    return stored.records if stored else ()
 
 
 def write(directory: str, records: Iterable[ClaimRecord]) -> None:
     """Replace the file. A failure is logged."""
     kept = [replace(record, claim=replace(record.claim, checkpoint=None)) for record in records]
-    try:
-        if kept:
-            files.write(f"{directory}/{FILE}", msgspec.json.encode(_Stored(_FORMAT, kept)), 0o600)
-        else:
-            files.remove(f"{directory}/{FILE}")
-    except OSError as error:
-        log.warning("%s cannot be written: %s", FILE, error)
+    saved_files.write(f"{directory}/{FILE}", _Stored(saved_files.FORMAT, kept) if kept else None)

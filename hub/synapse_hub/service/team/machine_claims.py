@@ -214,16 +214,16 @@ class MachineClaims:
     def _granted(self, key: TaskKey) -> Claim | None:
         """Return this machine's live claim on a task, as the granting hub has it.
 
-        After a restart, use the saved record until the owner has answered.
+        After a restart, use what was saved until the owner has answered.
         """
         now, ownership = self._hub.now(), self._team.resolve(key[0])
         if ownership.kind != "remote":
             claim = self._hub.state.live(key, now)
             return claim if claim and self._is_own(claim) else None
         cache, record = self._leases.of(ownership.owner), self._records.get(key)
-        if cache.knows(key):
-            return cache.own_claim(key, now)
-        return record.claim if record and record.claim.live(now) else None
+        if record and record.claim.live(now) and not cache.knows(key):
+            return record.claim
+        return cache.own_claim(key, now)
 
     def _record_of(self, claim: Claim) -> ClaimRecord:
         if record := self._records.get(claim.key):

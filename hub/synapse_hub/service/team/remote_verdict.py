@@ -12,6 +12,7 @@ from collections.abc import Iterable, Sequence
 
 from msgspec.structs import replace
 
+from synapse_git.base import texts, unchecked_changes
 from synapse_git.base.repo_paths import upwards
 from synapse_hub.core import path_index
 from synapse_hub.core.claim import comparable
@@ -89,16 +90,13 @@ class RemoteVerdict:
                 allowed = answer
         return allowed
 
-    def refusal_by_feed(self, paths: Sequence[str]) -> Decided | None:
-        """Return a refusal if the feed is connected, and shows another machine's claim in the way.
+    def refusal_as_last_heard(self, paths: Sequence[str]) -> Decided | None:
+        """Return a refusal if another machine's claim was in the way when this hub last heard from the owner.
 
-        This is for when the owner does not answer. Claims from the feed may refuse a change, but never allow one.
+        This is for when the owner does not answer. Those claims may refuse a change, but never allow one.
 
-        Spec: INV-MH-2
+        Spec: INV-MH-5
         """
-        follower = self._services.peer_feeds.get(self._owner)
-        if follower is None or not follower.following:
-            return None
         contested = self.contested(paths)
         question, state, now = self._question, State(), self._services.hub.now()
         for claim in self._cache.others_near(question.namespace, question.worktree, contested, now):
@@ -107,9 +105,9 @@ class RemoteVerdict:
         verdict.judge(contested)
         if not verdict.refused:
             return None
-        document = verdict.document()
-        document["detail"] += f" (as last heard: {self._owner} did not answer in time)"
-        return Decided([], document)
+        age = texts.span(max(now - self._cache.heard_at.lease, 0.0))
+        caveat = f"The team's owner {self._owner} did not answer, so this is as last heard {age} ago."
+        return Decided([], verdict.document() | {"fix": f"{caveat} {unchecked_changes.SEE_STATUS}"})
 
     def _requests(
         self, verdict: Verdict, paths: Sequence[str], *, locks: bool, holds: bool

@@ -1,0 +1,98 @@
+"""While the owner is away, the claims that a member last heard of still refuse, also after the member's restart.
+
+Spec: INV-MH-5
+"""
+
+import json
+import os
+import signal
+import stat
+import time
+
+import pytest
+
+from synapse_git.base import hub_process
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, pair
+from tests.support.waiting import until
+
+DAY_S = 86_400
+
+
+def saved_file(host):
+    return host.root.joinpath(hub_process.state_dir(host.env), "known-claims.json")
+
+
+def claim_and_save(owner, member, *arguments):
+    """Let the owner's agent ana take a claim, and wait until the member has saved it."""
+    owner.done("synapse-git", "claim", *arguments, agent="ana")
+    until(saved_file(member).exists, PROMPTLY_S)
+
+
+def is_refused(host, path, agent="ben"):
+    outcome = host.commit(path, agent)
+    host.done("git", "reset", "-q", "--hard")
+    return outcome.code != 0 and "SCOPE_CONFLICT" in outcome.err
+
+
+def test_a_known_claim_refuses_while_the_owner_is_away(box, tmp_path):
+    with pair(box, tmp_path, "--edits", "warn") as (a, b):
+        claim_and_save(a, b, "src", "--ttl", "3d")
+        a.stop_hub()
+        free = b.commit("docs/free.md", "ben")
+        assert free.code == 0 and "was not checked" in free.err
+        assert is_refused(b, "src/a.py")
+        os.kill(b.hub_pid(), signal.SIGKILL)
+        until(lambda: not b.hub_pid())
+        checked, refused = b.synapse("check", "src/a.py", agent="ben"), b.commit("src/a.py", "ben")
+        for outcome in (checked, refused):
+            assert outcome.code == 1 and "a/ana" in outcome.text and "as last heard" in outcome.text
+        assert "SYNAPSE_OVERRIDE" in refused.err
+        b.done("env", "SYNAPSE_OVERRIDE=agreed", "git", "commit", "-qm", "x")
+        a.done("synapse-git", "release", "src", agent="ana")
+        until(lambda: not saved_file(b).exists(), 3 * PROMPTLY_S)
+        a.stop_hub()
+        assert b.commit("src/b.py", "ben").code == 0
+
+
+def test_a_clean_stop_saves_the_members_own_shared_claim(team):
+    """The holder may go on, but only with the warning: a saved claim allows nothing."""
+    a, b = team
+    b.done("synapse-git", "claim", "--shared", "src", agent="bob")
+    b.stop_hub()
+    a.stop_hub()
+    assert is_refused(b, "src/a.py")
+    by_holder = b.commit("src/a.py", "bob")
+    assert by_holder.code == 0 and "was not checked" in by_holder.err
+
+
+def test_the_saved_file_is_private_and_ends_claims_by_the_wall_clock(team):
+    a, b = team
+    claim_and_save(a, b, "src", "--ttl", "3d")
+    a.stop_hub()
+    b.stop_hub()
+    path = saved_file(b)
+    stored = json.loads(path.read_text())
+    (line,) = stored["owners"]["a"]["claims"]
+    assert stat.S_IMODE(path.stat().st_mode) == 0o600
+    assert line["claim"]["lease_expires_at"] == pytest.approx(time.time() + 3 * DAY_S, abs=120)
+    line["claim"]["lease_expires_at"] -= 3 * DAY_S
+    path.write_text(json.dumps(stored))
+    assert b.commit("src/a.py", "ben").code == 0
+    for damaged in ('{"format": 1, "own', '{"format": 2, "owners": {}}'):
+        b.stop_hub()
+        path.write_text(damaged)
+        assert b.synapse("check", "src/a.py", agent="ben").code == 0
+
+
+@pytest.mark.parametrize("how", ["leave", "remove"])
+def test_a_machine_that_is_out_of_the_team_drops_the_claims(team, how):
+    a, b = team
+    claim_and_save(a, b, "src")
+    if how == "leave":
+        b.done("synapse-git", "team", "leave")
+    else:
+        a.done("synapse-git", "team", "remove", NAMESPACE, "b")
+    until(lambda: not saved_file(b).exists(), 3 * PROMPTLY_S)
+    a.stop_hub()
+    b.stop_hub()
+    assert b.commit("src/a.py", "ben").code == 0
