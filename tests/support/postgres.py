@@ -8,18 +8,34 @@ import signal
 import subprocess
 import tempfile
 import time
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from importlib.util import find_spec
 from itertools import count
 from pathlib import Path
 from typing import Any, Self
 
 from tests.hub.team.hosts import free_port
+from tests.support.ports import listens
+from tests.support.waiting import until
 
 _PLACES = ("/usr/lib/postgresql/*/bin", "/opt/homebrew/opt/postgresql*/bin", "/usr/local/opt/postgresql*/bin")
 _PATIENCE_S = 20.0
 # The server refuses to run as root.
 _NOBODY = 65534
+# With round robin, a client's next transaction gets another of the server's connections.
+_POOLER_SETTINGS = """
+[databases]
+* = host=127.0.0.1 port={server_port}
+[pgbouncer]
+listen_addr = 127.0.0.1
+listen_port = {port}
+unix_socket_dir =
+auth_type = trust
+auth_file = users
+pool_mode = transaction
+server_round_robin = 1
+"""
 
 
 def programs() -> Path | None:
@@ -44,9 +60,9 @@ class Server:
         self._data = self.directory / "data"
         self._process: subprocess.Popen[Any] | None = None
         self._names = count()
-        self._as: dict[str, Any] = {}
+        self.as_user: dict[str, Any] = {}
         if os.geteuid() == 0:
-            self._as = {"user": _NOBODY, "group": _NOBODY, "extra_groups": []}
+            self.as_user = {"user": _NOBODY, "group": _NOBODY, "extra_groups": []}
             os.chown(self.directory, _NOBODY, _NOBODY)
 
     def __enter__(self) -> Self:
@@ -62,7 +78,9 @@ class Server:
     def _run(self, program: str, *arguments: str | Path) -> None:
         found = programs()
         assert found is not None
-        subprocess.run([found / program, *arguments], check=True, capture_output=True, cwd=self.directory, **self._as)
+        subprocess.run(
+            [found / program, *arguments], check=True, capture_output=True, cwd=self.directory, **self.as_user
+        )
 
     def start(self) -> None:
         """Start the server, and wait until it accepts connections."""
@@ -80,7 +98,7 @@ class Server:
         ]
         with open(self.directory / "log", "ab") as log:
             process: subprocess.Popen[Any] = subprocess.Popen(
-                command, cwd=self.directory, stdin=subprocess.DEVNULL, stdout=log, stderr=log, **self._as
+                command, cwd=self.directory, stdin=subprocess.DEVNULL, stdout=log, stderr=log, **self.as_user
             )
         self._process = process
         deadline = time.monotonic() + _PATIENCE_S
@@ -138,3 +156,22 @@ class Server:
         with psycopg.connect(self.url("postgres"), autocommit=True) as database:
             database.execute(f"CREATE DATABASE {name}".encode())
         return self.url(name)
+
+
+POOLER = shutil.which("pgbouncer", path=f"{os.environ.get('PATH', os.defpath)}{os.pathsep}/usr/sbin")
+
+
+@contextmanager
+def pooled(server: Server, url: str) -> Iterator[str]:
+    """Run PgBouncer in front of ``server``, lending connections by the transaction. Yield its address for ``url``."""
+    assert POOLER is not None
+    port = free_port()
+    (server.directory / "users").write_text('"synapse" ""\n')
+    (server.directory / "pooler.ini").write_text(_POOLER_SETTINGS.format(port=port, server_port=server.port))
+    quiet = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.DEVNULL)
+    with subprocess.Popen([POOLER, "pooler.ini"], cwd=server.directory, **quiet, **server.as_user) as pooler:
+        try:
+            until(lambda: listens(port), _PATIENCE_S)
+            yield url.replace(f":{server.port}/", f":{port}/")
+        finally:
+            pooler.kill()
