@@ -393,9 +393,11 @@ def _back_up(directory: str) -> str:
     return kept
 
 
-def put_aside(directory: str) -> None:
-    """Back up the journal in ``directory`` and delete it. Raises: NewerFormat."""
+def put_aside(directory: str, hub_id: str) -> None:
+    """Back up the journal in ``directory``, and replace it with an empty one for ``hub_id``. Raises: NewerFormat."""
     check_format(os.path.join(directory, "journal.db"))
     _back_up(directory)
     _remove(os.path.join(directory, "journal.db"))
     files.remove(os.path.join(directory, "journal.mark"))
+    with closing(MarkFile(os.path.join(directory, "journal.mark"))) as file:
+        file.write(Mark(hub_id, 1, 0, 0, GENESIS.hex()))

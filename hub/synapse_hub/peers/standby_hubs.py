@@ -200,14 +200,16 @@ def stand_by(directory: str, url: str, listen: ListenAddress) -> None:
         raise ValueError(
             "no team has its journal there. First, on its hub: synapse-git team init NAMESPACE --journal URL"
         )
+    hubs = OwnerHubs(url, directory)
     if file.journal != url:
         if held := [claim.task_id for claim in _live_claims(directory)]:
             raise ValueError(f"agents hold claims on this machine, which nobody would know of: {', '.join(held[:5])}")
         if file.id:
             raise ValueError(f"this hub is in a team already, as {file.id}. Leave it first: synapse-git team leave")
-        export_and_repair.put_aside(directory)
+        # Use the leader's id from the start, so that a repository that is bound to this hub still is after a takeover.
+        export_and_repair.put_aside(directory, hubs.read_file("hub.id").decode())
     hub_config.write(directory, msgspec.structs.replace(file, listen=listen, journal=url))
-    OwnerHubs(url, directory).sync(leads=False)
+    hubs.sync(leads=False)
 
 
 def last_seq(url: str) -> int:

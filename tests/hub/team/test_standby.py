@@ -10,7 +10,7 @@ import pytest
 
 from synapse_git.base import hub_process
 from tests.faults.scale import long_only
-from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, edits_of, free_port, invite, join, switch
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, edits_of, free_port, invite, join, origin, switch
 from tests.support.waiting import until
 
 
@@ -111,3 +111,16 @@ def test_a_standby_takes_over_with_the_setting_edits_and_the_invitations(tmp_pat
         assert "revoked" in join(member, url, revoked).err
         assert join(member, url, token).code == 0
         assert edits_of(standby) == edits_of(member) == "warn"
+
+
+def test_standby_works_inside_a_guarded_clone(box, tmp_path, leader, database):
+    """The clone accepts the standby as its hub, also once that has taken over."""
+    with Host(tmp_path, "b") as standby:
+        standby.clone(origin(box))
+        for _ in range(2):
+            assert "this hub stands by" in stand_by(standby, database)
+        standby.done("synapse-git", "team", "status")
+        leader.stop_hub()
+        until(lambda: standby.synapse("claim", "src", agent="ana").code == 0, PROMPTLY_S)
+        assert "ana" in standby.commit("src/a.py", "bob").err
+        assert standby.commit("src/a.py", "ana").code == 0

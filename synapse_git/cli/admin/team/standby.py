@@ -18,6 +18,7 @@ from synapse_git.cli.common import other_hosts
 from synapse_git.cli.common.command import command, text
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
+from synapse_git.repo import checkout_ids
 
 # How long it takes until the team's machines know of a new standby. The leader polls for new standbys twice a second,
 # and then informs the members.
@@ -42,7 +43,10 @@ def standby(context: Context, listen: str, journal: str) -> None:
       synapse-git team standby --listen hub2:8731 --journal postgresql://synapse@db/synapse
     """
     share_journal(context, "standby", journal, listen)
-    health = context.query("/v2/health").document
+    # The hub has a new id with its new journal. A guarded clone is bound to the old id, and would refuse this hub.
+    health = hub_client.query({**context.hub, "SYNAPSE_HUB_ID": ""}, "/v2/health").document
+    if context.checkout_if_any and context.hub.get("SYNAPSE_HUB_ID"):
+        checkout_ids.confirm(context.hub, context.checkout.outer.common_dir, health["hub_id"])
     # `stands_by` is a text that says why this hub grants no claims, or '' if it is the leader.
     if health["stands_by"]:
         # Wait, so that it is safe to stop the leader as soon as this command has ended.
