@@ -5,12 +5,14 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable, Collection
+from contextlib import suppress
 
 from synapse_git.base import repo_paths
 from synapse_git.repo import checkout
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.activity import CheckoutActivity
 from synapse_hub.core.commands import RegisterWorktree
+from synapse_hub.core.refusals import Rejected
 from synapse_hub.guard.sessions.session_memory import SessionMemory
 from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.service import worktrees
@@ -81,7 +83,9 @@ class Presence:
             agent=agent,
             layers=(worktrees.GUARD,),
         )
-        self._loop.wait(worktrees.enter(self._services, command))
+        # The checkout's checkpoints may be unable to move to a team whose owner is away. The next hook tries again.
+        with suppress(Rejected):
+            self._loop.wait(worktrees.enter(self._services, command))
 
     def _update(self, tree: str, change: Callable[[CheckoutActivity, float], None]) -> None:
         now = time.time()

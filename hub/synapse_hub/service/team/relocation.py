@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable
+from contextlib import suppress
 from typing import Any
 
 from synapse_git.base.claim_kinds import ClaimKind
@@ -25,7 +26,7 @@ from synapse_hub.core.claim import Claim
 from synapse_hub.core.commands import RegisterWorktree, SendMessage
 from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.service.services import Services
-from synapse_hub.service.team import namespace_change
+from synapse_hub.service.team import kept_checkpoints, namespace_change
 from synapse_hub.threads import in_own_thread
 
 
@@ -33,6 +34,8 @@ async def relocate(services: Services, entry: RegisterWorktree) -> dict[str, Any
     """Move the claims of a checkout to the project that it is about to be registered in.
 
     Returns `{moved, stayed, ended, why}`. The first three are lists of tasks. `why` explains the first failure to move.
+
+    Raises: Rejected, as `move_checkpoints` does. The checkout must then be registered again later.
     """
     report: dict[str, Any] = {"moved": [], "stayed": [], "ended": [], "why": ""}
     if not entry.namespace:
@@ -49,7 +52,22 @@ async def relocate(services: Services, entry: RegisterWorktree) -> dict[str, Any
         claims = await _left_behind(services, entry)
         for claim in (*claims, *_misplaced_in_worktree(services, entry)):
             await _move_claim(services, claim, entry, report)
+        if registered and changes_project:
+            await move_checkpoints(services, registered.namespace, entry.namespace)
     return report
+
+
+async def move_checkpoints(services: Services, source: str, *known_targets: str) -> None:
+    """Move the checkpoints of ended claims from the project ``source`` to the projects that its checkouts are in now.
+
+    They stay while ``source`` is a team of this machine, or still has a checkout.
+
+    Raises: Rejected, if there is a checkpoint for a team whose owner cannot be reached.
+    """
+    homes = [home for home in services.hub.state.worktrees.values() if home.namespace == source]
+    targets = {*known_targets, *await in_own_thread(projects_of, homes)}
+    if targets and source not in targets and not services.claims.is_in_team(source):
+        await kept_checkpoints.move(services, source, targets)
 
 
 async def _move_claim(services: Services, claim: Claim, entry: RegisterWorktree, report: dict[str, Any]) -> None:
@@ -179,3 +197,12 @@ def _in_other_projects(namespace: str, homes: Iterable[WorktreeRegistered]) -> s
         except CheckoutError:  # the checkout was deleted
             continue
     return worktree_ids
+
+
+def projects_of(homes: list[WorktreeRegistered]) -> set[str]:
+    """Return the namespaces that these checkouts now belong to."""
+    namespaces = set()
+    for home in homes:
+        with suppress(CheckoutError):  # the checkout was deleted
+            namespaces.add(checkout.find(from_wire(home.root), os.environ).namespace(create=True))
+    return namespaces

@@ -10,19 +10,16 @@ from __future__ import annotations
 
 import os
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 
 from msgspec.structs import replace
 
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.constants import COMMAND, HUB_AGENT, MAXIMUM_TTL_SECONDS
-from synapse_git.base.errors import CheckoutError
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.client.claiming import new_task
-from synapse_git.repo import checkout
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.commands import TakeClaim
-from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.service.callers import of_user
 from synapse_hub.service.services import Services
 from synapse_hub.service.team import relocation
@@ -43,7 +40,7 @@ async def kept_exclusive(services: Services, namespace: str) -> AsyncIterator[No
                 replacements.append((_replacement_for(services, claim), relocation.homes_of(services, claim)))
         yield
         for replacement, homes in replacements:
-            for project in await in_own_thread(_projects, homes):
+            for project in await in_own_thread(relocation.projects_of, homes):
                 await services.transact(replace(replacement, namespace=project))
 
 
@@ -70,12 +67,3 @@ def _replacement_for(services: Services, claim: Claim) -> TakeClaim:
         origin=claim.origin,
         principal=of_user(os.geteuid()),
     )
-
-
-def _projects(homes: list[WorktreeRegistered]) -> set[str]:
-    """Return the namespaces that these checkouts now belong to."""
-    namespaces = set()
-    for home in homes:
-        with suppress(CheckoutError):  # the checkout was deleted
-            namespaces.add(checkout.find(from_wire(home.root), os.environ).namespace(create=True))
-    return namespaces

@@ -22,7 +22,7 @@ from synapse_hub.peers import addresses, invitations, joining
 from synapse_hub.peers.joining import Admission, OpenForPeers, TeamAdmitBody, TeamJoinBody
 from synapse_hub.peers.peer_client import Unreachable
 from synapse_hub.service.services import Services
-from synapse_hub.service.team import team_lifecycle
+from synapse_hub.service.team import kept_checkpoints, team_lifecycle
 
 
 async def join(services: Services, body: TeamJoinBody, open_for_peers: OpenForPeers) -> Joined:
@@ -64,6 +64,9 @@ async def join(services: Services, body: TeamJoinBody, open_for_peers: OpenForPe
         await team_lifecycle.leave(services, namespace)
         fix = "This hub has not joined. Release that claim or leave out --convert, and join with a new token"
         raise Rejected(error.refusal.reason, error.refusal.detail, fix) from None
+    # A checkout's setting can name a team before the machine joins it. This hub then has checkpoints of that namespace.
+    if team.resolve(namespace).kind == "remote":
+        await kept_checkpoints.move(services, namespace, [namespace])
     return Joined(
         owner=admission.id,
         namespace=namespace,

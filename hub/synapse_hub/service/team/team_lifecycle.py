@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
+from typing import Any
 
 import msgspec
 
@@ -18,12 +19,13 @@ from synapse_hub import hub_config
 from synapse_hub.core.claim import peer_of
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import NamespaceFreed, OwnershipSettled
+from synapse_hub.core.handover import KeepCheckpoint, holdings_of
 from synapse_hub.core.refusals import Refusal, Rejected
 from synapse_hub.hub_config import HubFile, ListenAddress, Namespace
 from synapse_hub.peers import dismissal, joining
 from synapse_hub.peers.joining import OpenForPeers, TeamInitBody, TeamInviteBody, TeamJoinBody, TeamRemoveBody
 from synapse_hub.service.services import Services
-from synapse_hub.service.team import running_commands, team_admission
+from synapse_hub.service.team import relocation, running_commands, team_admission
 from synapse_hub.service.team.namespace_change import convert, take_away, tell_of_end
 
 
@@ -158,7 +160,7 @@ def listen_address(file: HubFile, text: str) -> ListenAddress | None:
 
 
 async def leave(services: Services, namespace: str) -> LeaveReply:
-    """Leave a team, and end this machine's claims in it."""
+    """Leave a team, and end this machine's claims in it. Its checkouts keep the checkpoints of unfinished tasks."""
     await services.check_team_file()
     me, state = services.team.id, services.hub.state
     entry, governed = services.team.settings.namespaces.get(namespace), state.team.governed.get(namespace)
@@ -169,9 +171,10 @@ async def leave(services: Services, namespace: str) -> LeaveReply:
     owners = [entry.owner] if entry and entry.owner != me else rival_owners
     # These are the claims that another hub has granted to this machine's agents.
     forwarded = [claim for claim in services.claims.forwarded() if claim.namespace == namespace]
+    checkpoints = {claim.task_id: claim.checkpoint for claim in forwarded if claim.checkpoint is not None}
     async with running_commands.kept_exclusive(services, namespace):
         # Notify the owners first: their addresses and keys are about to be deleted.
-        notified = [await _tell_of_leaving(services, owner, namespace) for owner in owners]
+        notified = [await _tell_of_leaving(services, owner, namespace, checkpoints) for owner in owners]
         async with services.team.lock:
             await services.change_team(joining.without(services.team.settings, namespace))
             await _record_no_owner(services, namespace)
@@ -179,19 +182,29 @@ async def leave(services: Services, namespace: str) -> LeaveReply:
         services.waiters.interrupt(namespace)
         reason = f"{me} left the team of {namespace}"
         ended = await take_away(services, held, reason)
+        for task, data in checkpoints.items():
+            await services.transact(KeepCheckpoint(namespace=namespace, task_id=task, data=data))
+        # A checkout may now belong to another team, whose owner is away. Its next registration tries again.
+        with suppress(Rejected):
+            await relocation.move_checkpoints(services, namespace)
     for claim in forwarded:
         await tell_of_end(services, claim, reason)
         ended.append(claim.task_id)
     return LeaveReply(namespace=namespace, owner=", ".join(owners), told=all(notified), ended=sorted(ended), id=me)
 
 
-async def _tell_of_leaving(services: Services, owner: str, namespace: str) -> bool:
-    """Tell the owner that this hub leaves. Return true if the owner now knows that this hub is gone."""
+async def _tell_of_leaving(services: Services, owner: str, namespace: str, checkpoints: dict[str, Any]) -> bool:
+    """Tell the owner that this hub leaves. Return true if the owner now knows that this hub is gone.
+
+    Add the checkpoints of the team's unfinished tasks to ``checkpoints``, if the owner sends them.
+    """
     # The follower reads the owner's feed of changes. It knows if the owner has already removed ("dismissed") this hub.
     follower = services.peer_feeds.get(owner)
     was_dismissed = follower is not None and namespace in follower.dismissed
     farewell = msgspec.json.encode(TeamRemoveBody(namespace=namespace, hub=services.team.id))
     reply = await services.forwarder.ask(owner, "/v2/team/remove", farewell)
+    if not isinstance(reply, Refusal):
+        checkpoints |= reply.document.get("checkpoints", {})
     return not reply.reason or was_dismissed or dismissal.is_dismissal(reply)
 
 
@@ -220,7 +233,8 @@ async def remove(services: Services, namespace: str, hub: str, *, leaves: bool) 
         # The leaving hub may have asserted that it owns the namespace. Close that dispute now, since the hub cannot
         # withdraw its assertion once it has left.
         await services.transact(RecordEvent(OwnershipSettled(at=0.0, namespace=namespace, by=hub)))
-    return Removed(released, revoked)
+    checkpoints = holdings_of(services.hub.state, namespace, services.hub.now()).checkpoints if leaves else {}
+    return Removed(released, revoked, checkpoints)
 
 
 async def _record_no_owner(services: Services, namespace: str) -> None:
