@@ -214,6 +214,13 @@ def agents(session: nox.Session) -> None:
 
 
 @nox.session
+def forge(session: nox.Session) -> None:
+    """Claims that end with a pull request's merge, on a real Gitea on loopback. Needs ``gitea`` on PATH."""
+    _prepare(session)
+    session.run("python", "-m", "pytest", "-n", "2", "tests/real_forge/pull_requests.py", *session.posargs)
+
+
+@nox.session
 def bench(session: nox.Session) -> None:
     """Print each benchmark beside its baseline and its limit. Needs a quiet machine."""
     session.install(".")

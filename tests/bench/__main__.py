@@ -24,6 +24,7 @@ MEASURES = (
     "scale",
     "watch",
     "team",
+    "beside_lfs",
     "waits",
     "database",
     "takeover",
