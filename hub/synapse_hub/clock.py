@@ -3,6 +3,10 @@
 It shows Unix seconds, but reads the system time only once per boot. From that "anchor" on, it advances with the time
 since boot, which includes sleep. So setting the system time neither ends nor extends a lease, and leases do expire
 while the machine sleeps.
+
+A virtual machine's time since boot stands still while its host sleeps, so its lease clock can be days behind the system
+time. After a reboot, the new anchor skips those days, which would end every lease. So the clock saves how far behind it
+is, and the hub moves the leases forward by as much. See `LeaseClock.skipped_since`.
 """
 
 from __future__ import annotations
@@ -10,6 +14,7 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+import threading
 import time
 from typing import Protocol
 
@@ -19,6 +24,8 @@ from synapse_git.base import files
 
 # If the last recorded event is further ahead of the system time than this, the event's time is assumed to be wrong.
 ABSURDLY_AHEAD_S = 365 * 86_400.0
+# A smaller change of the difference from the system time is not saved.
+_LAG_STEP_S = 1.0
 
 
 class Clock(Protocol):
@@ -28,27 +35,52 @@ class Clock(Protocol):
 
 
 class Anchor(msgspec.Struct, frozen=True):
-    """A reference point: ``boot_s`` seconds after the boot ``boot_id``, the lease clock showed ``unix_s``."""
+    """A reference point: ``boot_s`` seconds after the boot ``boot_id``, the lease clock showed ``unix_s``.
+
+    Attributes:
+        lag_s: how far the lease clock was behind the system time when the hub last looked.
+        skipped_s: the lag that the previous boot's clock had, and that this anchor has skipped.
+    """
 
     boot_id: str
     boot_s: float
     unix_s: float
+    lag_s: float = 0.0
+    skipped_s: float = 0.0
 
 
 class LeaseClock:
     """A clock that adds a fixed offset to the time since boot. ``now`` is thread-safe."""
 
     def __init__(self, anchor: Anchor, path: str = "") -> None:
-        self._offset = anchor.unix_s - anchor.boot_s
+        self._anchor = anchor
         self._path = path
+        self._saving = threading.Lock()
 
     def now(self) -> float:
-        return self._offset + boot_seconds()
+        anchor = self._anchor
+        return anchor.unix_s - anchor.boot_s + boot_seconds()
 
     def set_offset(self, offset: float) -> None:
         """Set the clock to ``offset`` plus the time since boot, and save the new anchor. Raises: OSError."""
-        self._offset = offset
-        files.write(self._path, msgspec.json.encode(Anchor(boot_id(), 0.0, offset)), 0o600)
+        with self._saving:
+            self._anchor = Anchor(boot_id(), 0.0, offset)
+            _write(self._path, self._anchor)
+
+    def save_lag(self) -> None:
+        """Save how far the clock is behind the system time, if that has changed. Raises: OSError."""
+        with self._saving:
+            lag_s = time.time() - self.now()
+            if abs(lag_s - self._anchor.lag_s) > _LAG_STEP_S:
+                self._anchor = msgspec.structs.replace(self._anchor, lag_s=lag_s)
+                _write(self._path, self._anchor)
+
+    def skipped_since(self, last_event_at: float) -> float:
+        """Return the seconds that the clock has skipped at a reboot after the journal's last event.
+
+        The result is 0 once an event is newer than the anchor, so the leases are moved only once.
+        """
+        return max(min(self._anchor.skipped_s, self._anchor.unix_s - last_event_at), 0.0)
 
 
 def open_clock(directory: str, last_event_at: float) -> LeaseClock:
@@ -61,14 +93,19 @@ def open_clock(directory: str, last_event_at: float) -> LeaseClock:
     current_boot_id = boot_id()
     anchor = _read(path)
     if anchor is None or anchor.boot_id != current_boot_id:
-        anchor = Anchor(current_boot_id, boot_seconds(), _start(time.time(), last_event_at))
-        files.write(path, msgspec.json.encode(anchor), 0o600)
+        skipped_s = anchor.lag_s if anchor else 0.0
+        anchor = Anchor(current_boot_id, boot_seconds(), _start(time.time(), last_event_at), skipped_s=skipped_s)
+        _write(path, anchor)
     return LeaseClock(anchor, path)
 
 
 def _start(wall: float, last_event_at: float) -> float:
     """Return the time for a new anchor. It is never before the last event, unless that event is absurdly far ahead."""
     return wall if last_event_at - wall > ABSURDLY_AHEAD_S else max(wall, last_event_at)
+
+
+def _write(path: str, anchor: Anchor) -> None:
+    files.write(path, msgspec.json.encode(anchor), 0o600)
 
 
 def _read(path: str) -> Anchor | None:

@@ -30,7 +30,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from synapse_hub.clock import ABSURDLY_AHEAD_S, Clock
+from synapse_hub.clock import ABSURDLY_AHEAD_S, Clock, LeaseClock
 from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.core.commands import Command, EndSessions, ExpireDue, Keyed, ProbeJournal, ReanchorLeases
 from synapse_hub.core.decide import decide
@@ -214,13 +214,15 @@ class Hub:
         self._writer.start()
 
     def _prepare_to_grant(self) -> None:
-        """Correct leases that were granted by a clock that was far ahead, and end the previous hub's sessions."""
+        """Correct leases that were granted by a clock that was ahead or behind, and end the previous hub's sessions."""
         ahead_s = self._state.last_at - self._clock.now()
         if ahead_s > ABSURDLY_AHEAD_S:
             log.warning(
                 "the last event lies %d days ahead of this machine's clock; leases follow the clock", ahead_s // 86_400
             )
             self.submit(ReanchorLeases(ahead_s=ahead_s))
+        elif isinstance(self._clock, LeaseClock) and (skipped_s := self._clock.skipped_since(self._state.last_at)):
+            self.submit(ReanchorLeases(ahead_s=-skipped_s))
         if live := self._state.names.live:
             # `live` has the agent names that are bound to an open session. Those sessions were connected to the
             # previous hub, and are not connected to this one.
@@ -264,12 +266,14 @@ class Hub:
     def _run_once(self) -> bool:
         """Decide one batch, then expire leases, retry waiting requests and compact. Return false after `stop`."""
         tickets, keep_running = self._next_batch()
-        if self.granting:
+        # A hub that only begins to grant in this round must first run the commands of `_prepare_to_grant`.
+        was_granting = self.granting
+        if was_granting:
             self._transact_batch(tickets)
         else:
             self._refuse(tickets)
             self._recover()
-        if self.granting and (expired := self._due.pop_expired(self._state, self.now(), _SWEEP_CHUNK)):
+        if was_granting and self.granting and (expired := self._due.pop_expired(self._state, self.now(), _SWEEP_CHUNK)):
             self._transact_batch([Ticket(ExpireDue(tasks=tuple(expired)))])
         self._retry_waiters(final=not keep_running)
         if self.granting:

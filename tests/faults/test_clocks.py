@@ -56,7 +56,8 @@ class Bench:
     def _started(self) -> Hub:
         log = Journal(str(self.directory))
         state = log.replay()
-        hub = Hub(log, open_clock(str(self.directory), state.last_at), state=state)
+        self.clock = open_clock(str(self.directory), state.last_at)
+        hub = Hub(log, self.clock, state=state)
         hub.start()
         return hub
 
@@ -124,6 +125,32 @@ def test_no_lease_ends_early_or_late(tmp_path: Path, machine: Machine) -> None:
     """The clock is set, the hub restarts, and the machine sleeps or reboots, in random order."""
     found = [story(tmp_path / str(seed), machine, seed) for seed in range(times(100, 2000))]
     assert [one for one in found if one] == []
+
+
+@pytest.mark.parametrize("is_claimed_first", [True, False])
+def test_a_virtual_machines_reboot_keeps_the_rest_of_a_lease(
+    tmp_path: Path, machine: Machine, is_claimed_first: bool
+) -> None:
+    """Its uptime has missed three days while its host slept. Later restarts do not extend the lease again."""
+    bench, chance = Bench(tmp_path, machine), random.Random(0)
+    lease = take("lease", "ana", ("src",), ttl_s=DAY)
+    try:
+        if is_claimed_first:
+            bench.hub.transact(lease)
+        machine.true += 3 * DAY
+        machine.booted += 3 * DAY
+        if not is_claimed_first:
+            bench.hub.transact(lease)
+        for what in ("reboot", "restart", "reboot"):
+            bench.clock.save_lag()
+            bench.happen(what, HOUR, chance)
+            assert bench.hub.now() == pytest.approx(machine.wall())
+        bench.happen("suspend", DAY - 3 * HOUR - 1, chance)
+        assert bench.refused("ben", 0)
+        bench.happen("suspend", 2, chance)
+        assert not bench.refused("ben", 1)
+    finally:
+        bench.hub.stop()
 
 
 @long_only

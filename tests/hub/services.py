@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from synapse_hub.clock import LeaseClock, boot_seconds
+from synapse_hub.clock import Anchor, LeaseClock, boot_seconds
 from synapse_hub.core.commands import Command, Keyed, ProbeJournal, ReleaseClaim, TakeClaim, TaskCommand
 from synapse_hub.core.refusals import Decided, Outcome, Refusal
 from synapse_hub.journal.journal import Journal
@@ -29,6 +29,7 @@ class DatabaseClock(LeaseClock):
     """A stand-in for the database clock that hubs share. It reads and sets a ``FakeClock``."""
 
     def __init__(self, clock: FakeClock) -> None:
+        super().__init__(Anchor("", 0.0, 0.0))
         self._turned = clock
 
     def now(self) -> float:

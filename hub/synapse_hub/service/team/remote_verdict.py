@@ -100,7 +100,9 @@ class RemoteVerdict:
         contested = self.contested(paths)
         question, state, now = self._question, State(), self._services.hub.now()
         for claim in self._cache.others_near(question.namespace, question.worktree, contested, now):
-            state = with_claim(state, claim.key, claim)
+            # This machine's fetch may prove that the claim's work is merged, which the owner would end it for.
+            if not self._services.checkouts.merges.is_proved(claim):
+                state = with_claim(state, claim.key, claim)
         verdict = Verdict(state, question, now)
         verdict.judge(contested)
         if not verdict.refused:
