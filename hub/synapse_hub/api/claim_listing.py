@@ -2,6 +2,7 @@
 
 In a team, one hub (the "owner") grants the claims of all machines. A client on this machine gets the claims that this
 hub has granted, and those that an owner has granted to this machine. Another hub (a "peer") gets only the first kind.
+With ``machines=other``, a client gets the rest: the claims that an owner has granted to other machines.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from synapse_hub.core.refusals import Rejected
 from synapse_hub.core.state import State
 from synapse_hub.service.callers import deciding_peer
 from synapse_hub.service.services import Services
+from synapse_hub.service.team import colleagues_claims
 
 DEFAULT_PAGE = "100"
 LARGEST_PAGE = 1000
@@ -29,7 +31,9 @@ LARGEST_PAGE = 1000
 
 async def claims(services: Services, request: Request) -> Response:
     """``GET /v2/claims``: list one page of the live claims that match the request's filters."""
-    wanted = requests.filters(services, request, "namespace", "worktree", "agent", "task_id", "limit", "after")
+    wanted = requests.filters(
+        services, request, "namespace", "worktree", "agent", "task_id", "machines", "limit", "after"
+    )
     page_size = requests.number(wanted.pop("limit", DEFAULT_PAGE), "limit", 1, LARGEST_PAGE)
     after = cursor(wanted.pop("after", None))
     if requests.peer(request):
@@ -39,13 +43,13 @@ async def claims(services: Services, request: Request) -> Response:
     if not requests.peer(request):
         await services.peer_feeds.wait_for_feeds()
     state, now = services.hub.state, services.hub.now()
-    granted_here = (claim for key in _candidates(state, wanted) if (claim := state.live(key, now)))
-    granted_elsewhere = () if requests.peer(request) else services.claims.forwarded()
-    matching = {
-        claim.key: claim
-        for claim in chain(granted_elsewhere, granted_here)
-        if claim.key > after and _matches(claim, wanted)
-    }
+    if machines := wanted.pop("machines", ""):
+        listed = _of_other_machines(services, request, machines)
+    else:
+        granted_here = (claim for key in _candidates(state, wanted) if (claim := state.live(key, now)))
+        granted_elsewhere = () if requests.peer(request) else services.claims.forwarded()
+        listed = chain(granted_elsewhere, granted_here)
+    matching = {claim.key: claim for claim in listed if claim.key > after and _matches(claim, wanted)}
     # Take one key more than fits, to learn whether there is a next page.
     page = heapq.nsmallest(page_size + 1, matching)
     documents = [
@@ -61,6 +65,13 @@ async def claims(services: Services, request: Request) -> Response:
     if state.kept_checkpoint(task_key) is not None:
         return responses.document(listing | {"checkpoint_kept": True}, state.seq, now)
     return responses.document(listing, state.seq, now)
+
+
+def _of_other_machines(services: Services, request: Request, machines: str) -> Iterable[Claim]:
+    requests.require_local_client(request)
+    if machines != "other":
+        raise Rejected("INVALID_REQUEST", "machines has an unknown value", "Give machines=other, or leave it out")
+    return colleagues_claims.reported(services)
 
 
 def _granted_by(services: Services, key: TaskKey) -> str:

@@ -180,7 +180,9 @@ def until(claim: Claim, now: float) -> str:
         return "its command ends"
     moment = texts.hub_moment(claim["lease_expires_at"], now)
     # A revoked claim no longer belongs to its holder, but keeps others out until it expires.
-    return f"{moment}, taken away" if claim.get("status") == "revoked" else moment
+    if claim.get("status") == "revoked":
+        return f"{moment}, taken away"
+    return f"{moment}, or until merged" if claim.get("until_merged") else moment
 
 
 def place(root: repo_paths.WirePath, env: Mapping[str, str]) -> str:

@@ -1,0 +1,46 @@
+"""Keep what was written in other projects out of an agent's `status`. The agent would send it to its model's provider.
+
+The agent still sees who holds which paths there. The user sees everything.
+"""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from synapse_git.base.claim_kinds import ClaimKind
+from synapse_git.cli.status.overview import Overview, StatusScope
+from synapse_git.client.claim_document import Claim
+from synapse_git.protocol.machines import RemoteMachine
+
+
+def without_texts(overview: Overview) -> Overview:
+    """Remove the notes and checkpoints of other projects' claims, and the prompts of other teams' agents."""
+    scope = overview.scope
+
+    def cleaned(claims: list[Claim]) -> list[Claim]:
+        return [claim_without_texts(claim, scope) for claim in claims]
+
+    return overview._replace(
+        claims=cleaned(overview.claims),
+        colleagues_claims=cleaned(overview.colleagues_claims),
+        hosts=overview.hosts and [host | {"claims": cleaned(host["claims"])} for host in overview.hosts],
+        machines=[_machine_without_prompts(machine, scope) for machine in overview.machines],
+    )
+
+
+def claim_without_texts(claim: Claim, scope: StatusScope) -> Claim:
+    """Remove the note and the checkpoint of ``claim``, if it belongs to another project."""
+    is_own = claim["namespace"] == scope.namespace or claim.get("origin", claim["worktree"]) in scope.worktree_ids
+    # The notes of `with` and `land` are our own words, which name only a program or a branch.
+    if is_own or ClaimKind.of(claim["task_id"]) in (ClaimKind.COMMAND, ClaimKind.LANDING):
+        return claim
+    return {**claim, "note": "", "checkpoint": None}
+
+
+def _machine_without_prompts(machine: RemoteMachine, scope: StatusScope) -> RemoteMachine:
+    if machine.namespace == scope.namespace:
+        return machine
+    branches = []
+    for branch in machine.branches:
+        branches.append(replace(branch, agents=[replace(agent, task="") for agent in branch.agents]))
+    return replace(machine, branches=branches)

@@ -1,0 +1,19 @@
+"""An agent's `status` shows the claims of other projects, but not what was written in them."""
+
+from tests.simulated_agent.agent import SimulatedAgent
+
+
+def test_an_agent_reads_only_its_own_projects_notes_and_checkpoints(box, repo):
+    other = box.init("../elsewhere")
+    box.done("synapse-git", "install", cwd=other)
+    box.done("synapse-git", "claim", "a.py", "-t", "local", "--note", "Cancel Acme", cwd=other)
+    box.done("synapse-git", "claim", "b.py", "-t", "wide", "--shared", "--note", "Bill Acme", cwd=other)
+    box.done("synapse-git", "checkpoint", "-t", "local", "--data", "Acme is next", cwd=other)
+    box.done("synapse-git", "resource", "offer", "database", "--note", "Copy of Acme", cwd=other)
+    box.done("synapse-git", "claim", "c.py", "-t", "own", "--note", "Fix footer")
+    agent = SimulatedAgent.started(box)
+    for options in ("--all", "--all --json", "--all -v", "-C /"):
+        text = agent.run(f"synapse-git status {options}").text
+        assert "a.py" in text and "b.py" in text and "Acme" not in text
+        assert "Fix footer" in text or options == "-C /"
+        assert box.synapse("status", *options.split()).out.count("Acme") == 3
