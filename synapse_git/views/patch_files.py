@@ -37,6 +37,7 @@ class PatchFile:
         old_path: the previous path if the file was renamed, and otherwise ''.
         words: the ranges of changed words, by the line's index in ``lines``.
         rows: each line's index in the whole patch, by its index in ``lines``. Separators have no entry.
+        unended: the signs of the lines that have no line end. Only the last line of each version can lack it.
     """
 
     path: str
@@ -45,6 +46,7 @@ class PatchFile:
     lines: list[PatchLine] = field(default_factory=list)
     words: dict[int, Ranges] = field(default_factory=dict)
     rows: dict[int, int] = field(default_factory=dict)
+    unended: set[str] = field(default_factory=set)
     added: int = 0
     removed: int = 0
 
@@ -80,7 +82,27 @@ def parse(patch: str, words: Mapping[int, Ranges] | None = None) -> list[PatchFi
             file.added += sign == "+"
             file.removed += sign == "-"
             number += sign != "-"
+        elif files and line.startswith("\\") and files[-1].lines:
+            files[-1].unended.add(files[-1].lines[-1].sign)
+    for file in files:
+        file.notes += _line_end_notes(file)
     return _each_once(files)
+
+
+def _line_end_notes(file: PatchFile) -> list[str]:
+    """Describe the changes of line ends. Without that, a removed line and its replacement look the same."""
+    removed = {line.text for line in file.lines if line.sign == "-"}
+    added = {line.text for line in file.lines if line.sign == "+"}
+    notes = []
+    if any(f"{text}\r" in added for text in removed - added):
+        notes.append("line ends changed from LF to CRLF")
+    if any(f"{text}\r" in removed for text in added - removed):
+        notes.append("line ends changed from CRLF to LF")
+    if file.unended == {"-"} and added:
+        notes.append("line end added at the end of the file")
+    if file.unended == {"+"} and removed:
+        notes.append("line end removed at the end of the file")
+    return notes
 
 
 def _each_once(files: Sequence[PatchFile]) -> list[PatchFile]:

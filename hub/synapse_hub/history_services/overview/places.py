@@ -17,6 +17,7 @@ import msgspec
 
 from synapse_git.agents import agent_names
 from synapse_git.base import hub_process, texts
+from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.repo_paths import covers, from_bytes, from_wire, show, to_wire, upwards
 from synapse_git.changes.uncommitted.summary import Summary
 from synapse_git.history.lines.writers import YOU
@@ -31,7 +32,6 @@ from synapse_git.views.branch_states import BranchState
 from synapse_hub.core.claim import Claim, TreeKey
 from synapse_hub.history_services.overview.day import DayTimeline
 from synapse_hub.history_services.overview.details import CheckoutDetails, Details
-from synapse_hub.peers.lease_cache import LeaseCache
 from synapse_hub.service.checkout_memory import CheckoutMemory
 from synapse_hub.service.shown_paths import SHOWN_PATHS
 from synapse_hub.writer import Hub
@@ -53,7 +53,7 @@ class Places:
     def __init__(
         self,
         hub: Hub,
-        leases: LeaseCache,
+        granted_elsewhere: Iterable[Claim],
         checkouts: CheckoutMemory,
         day: DayTimeline,
         details: Details,
@@ -64,7 +64,7 @@ class Places:
         self._state = hub.state
         self._now = hub.now()
         self._ahead = clock_ahead(hub)
-        self._leases = leases
+        self._granted_elsewhere = granted_elsewhere
         self._checkouts = checkouts
         self._conflicts = conflict_items.by_worktree(checkouts.predicted)
         self._day = day
@@ -125,9 +125,7 @@ class Places:
         """Return the live claims, either of all worktrees or of the worktree whose id is ``only``."""
         if only:
             return self._state.live_in(("", only), self._now)
-        # The claims that other hubs have granted to this hub's agents.
-        elsewhere = (claim for _, claim in self._leases.own(self._now))
-        return (claim for claim in chain(self._state.claims.values(), elsewhere) if claim.live(self._now))
+        return (claim for claim in chain(self._state.claims.values(), self._granted_elsewhere) if claim.live(self._now))
 
     def _agents_without_claims(self) -> Iterable[tuple[str, str]]:
         """Yield (worktree id, agent name) for each agent that is shown even if it holds no claim."""
@@ -204,15 +202,17 @@ class Places:
     def _title(self, claim: Claim) -> str:
         """Return a title such as ``login (review), until 14:30:00``.
 
-        The title is empty for a claim that has no chosen name, no special status and no process.
+        A claim that has no chosen name, no special status and no process gets only its end, and only if it is explicit.
         """
+        end = "its command ends" if claim.process else texts.moment(claim.lease_expires_at + self._ahead)
+        if claim.until_merged:
+            end += ", or until merged"
         has_status = claim.status != "claimed"
         if not texts.is_chosen(claim.task_id) and not has_status and not claim.process:
-            return ""
+            return f"until {end}" if claim.kind is ClaimKind.EXPLICIT else ""
         name = texts.task(claim.task_id).removeprefix("task ")
         if has_status:
             name += f" ({texts.safe(claim.status)})"
-        end = "its command ends" if claim.process else texts.moment(claim.lease_expires_at + self._ahead)
         return f"{name}, until {end}"
 
     def _project_name(self, namespace: str) -> str:

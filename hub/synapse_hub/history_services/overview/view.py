@@ -9,13 +9,14 @@ from __future__ import annotations
 import asyncio
 import os
 import time
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from itertools import chain
 
 import msgspec
 
 from synapse_git.agents import agent_names
 from synapse_git.base import texts
+from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.protocol.items import Item, ListedItem
 from synapse_git.protocol.machines import RemoteMachine
@@ -23,6 +24,7 @@ from synapse_git.protocol.outline import Machine
 from synapse_git.protocol.overview import ActivityRow, ClaimPeriod, OverviewData, Unfinished
 from synapse_git.views import conflict_items, team_work
 from synapse_git.views.reader import Reader
+from synapse_hub.core.claim import Claim
 from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.history_services.overview import waits
 from synapse_hub.history_services.overview.attention import Attention
@@ -33,6 +35,7 @@ from synapse_hub.history_services.overview.spelling import ViewSpelling
 from synapse_hub.service.scratch_worktrees import is_scratch
 from synapse_hub.service.services import Services
 from synapse_hub.service.shown_paths import SHOWN_PATHS
+from synapse_hub.service.team import colleagues_claims
 from synapse_hub.threads import in_own_thread
 
 _DAY_S = 86_400.0
@@ -52,6 +55,7 @@ class Overview:
     """Builds what the live view, the page and status lines show. Its times are Unix seconds by the wall clock."""
 
     def __init__(self, services: Services) -> None:
+        self._services = services
         self._unfinished = services.unfinished
         self._waiters = services.waiters
         self._outlines = services.outlines
@@ -236,4 +240,9 @@ class Overview:
 
     def _places(self, details: Details, items: Sequence[Item]) -> Places:
         blocked = waits.current(self._hub, self._leases, self._checkouts, self._day, self._waiters)
-        return Places(self._hub, self._leases, self._checkouts, self._day, details, items, blocked)
+        return Places(self._hub, self._granted_elsewhere(), self._checkouts, self._day, details, items, blocked)
+
+    def _granted_elsewhere(self) -> Iterator[Claim]:
+        """Yield the claims that other hubs have granted: all of this machine's, and the colleagues' explicit ones."""
+        yield from (claim for _, claim in self._leases.own(self._hub.now()))
+        yield from (claim for claim in colleagues_claims.reported(self._services) if claim.kind is ClaimKind.EXPLICIT)

@@ -2,7 +2,7 @@
 
 import { fill, find, make } from "./dom.js";
 import { hue } from "./hues.js";
-import { keyOf, ownPlaces } from "./selection.js";
+import { keyOf, ownPlaces, ownProject } from "./selection.js";
 
 const MAX_PATHS = 3;
 
@@ -19,10 +19,11 @@ function drawClaim(claim) {
 		make("span", { class: "who", title: claim.holder }, claim.holder),
 		make("div", {},
 			make("span", { class: "path", title: pathsOf(claim, Infinity) }, pathsOf(claim, MAX_PATHS)),
-			make("span", { class: "none" }, about)));
+			make("span", { class: "none" }, about),
+			claim.note && make("span", { class: "note" }, claim.note)));
 }
 
-/** List the claims in `places`, those of named tasks first. */
+/** List the claims in `places`, those that somebody asked for first. */
 function rowsIn(places, view) {
 	const named = [], others = [];
 	for (const place of places) {
@@ -39,7 +40,7 @@ function rowsIn(places, view) {
 
 /** Draw all claims, starting with those of the repository in which the user ran `synapse-git web`. */
 export function drawClaims(view) {
-	const own = ownPlaces(view), elsewhere = view.worktrees.filter((place) => !own.includes(place));
+	const own = [...ownProject(view), ...ownPlaces(view)], elsewhere = view.worktrees.filter((place) => !own.includes(place));
 	const rows = [...rowsIn(own, view), ...rowsIn(elsewhere, view)];
 	find("claims").hidden = !rows.length;
 	find("claim-count").textContent = rows.length;

@@ -36,6 +36,12 @@ export function commandsFor(place, agent, part, file) {
 	].filter(Boolean);
 }
 
+/** Return the nodes for a text that may end with one of our commands. One click selects the whole command. */
+export function withCommand(text) {
+	const start = text.search(/(?<=^|\s)synapse-git /);
+	return start < 0 ? [text] : [text.slice(0, start), make("code", { class: "command" }, text.slice(start))];
+}
+
 export function drawCommand([what, command]) {
 	const code = make("code", { title: command }, command), copy = make("button", { class: "button", "aria-label": `Copy: ${command}` }, "Copy");
 	copy.addEventListener("click", async () => {

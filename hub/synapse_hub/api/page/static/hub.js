@@ -4,6 +4,8 @@ import { secret } from "./link.js";
 import { redraw } from "./selection.js";
 
 const HIDDEN_POLL_MS = 30000;
+const PING_PAUSE_MS = 4000;
+const PING_TIMEOUT_MS = 8000;
 
 /** A cache of the hub's last answer about the current selection, such as its diff. */
 class Resource {
@@ -74,8 +76,19 @@ export function follow(onView, onError) {
 		clearTimeout(poll);
 		poll = setTimeout(connect, HIDDEN_POLL_MS);
 	}
+	// A frozen hub, or a dead SSH tunnel, leaves the connection open and silent. A new connection gets a view as soon as the hub is back.
+	async function ping() {
+		try {
+			if (!document.hidden) await fetch("ping", { signal: AbortSignal.timeout(PING_TIMEOUT_MS) });
+		} catch {
+			onError();
+			connect();
+		}
+		setTimeout(ping, PING_PAUSE_MS);
+	}
 	document.addEventListener("visibilitychange", () => document.hidden ? pause() : connect());
 	connect();
+	setTimeout(ping, PING_PAUSE_MS);
 }
 
 /** Ask the hub to carry out an action, and resolve to its reply. Any failure becomes a reply with the result "refused". */

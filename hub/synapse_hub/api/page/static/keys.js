@@ -7,6 +7,13 @@ import { focusedStop, focusStop, stops } from "./focus.js";
 
 // From left to right.
 const PANES = ["places", "parts", "review"];
+// Whether the focus was last in a list such as "Needs you", whose entries are not the changes that `u` and `r` act on.
+// This is remembered, because an entry loses the focus when it is redrawn.
+let isApart = false;
+
+export function onFocus(event) {
+	isApart = Boolean(event.target.closest("[data-apart]"));
+}
 
 function activePane() {
 	const focused = PANES.find((id) => find(id).contains(document.activeElement));
@@ -49,8 +56,8 @@ const MOVES = {
 };
 const COMMANDS = {
 	// Look only in the focused stop. If that hunk is already undone, `u` must not go on to undo its whole file or more.
-	u: () => press("undo", focusedStop() || find("summary")),
-	r: () => press("redo", focusedStop(), find("summary"), find("result")),
+	u: () => isApart || press("undo", focusedStop() || find("summary")),
+	r: () => isApart || press("redo", focusedStop(), find("summary"), find("result")),
 	v: () => press("seen", find("summary")),
 	f: foldAll,
 	Escape: closeResult,

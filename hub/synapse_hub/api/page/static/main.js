@@ -5,7 +5,7 @@ import { closeResultBefore } from "./actions.js";
 import { find } from "./dom.js";
 import { keepingFocus } from "./focus.js";
 import { follow, read } from "./hub.js";
-import { onKey } from "./keys.js";
+import { onFocus, onKey } from "./keys.js";
 import { canAct, hideLink, setGrant, typedIn } from "./link.js";
 import { drawOverview } from "./overview.js";
 import { drawReview, listenToControls } from "./review.js";
@@ -16,13 +16,15 @@ import { setClock, updateAges } from "./times.js";
 let hubView = null, view = null;
 // The newest sessions of the repository in which the user ran `synapse-git web`, each as a worktree with one agent.
 let recent = [];
+// The namespace of that repository. In a team, this is the team's name.
+let project = "";
 
 const selectedPlace = () => view?.worktrees.find((place) => keyOf(place) === chosen.worktree);
 
 function draw() {
 	if (!hubView) return;
 	const selected = selectedPlace();
-	view = { ...hubView, recent, worktrees: hubView.worktrees.map((place) => ({ ...place, agents: [...place.agents] })) };
+	view = { ...hubView, recent, project, worktrees: hubView.worktrees.map((place) => ({ ...place, agents: [...place.agents] })) };
 	for (const place of recent) addSession(view, place, place.agents[0]);
 	// Keep the selected agent on the page, even after an undo of its last changes has removed it from the hub's view.
 	if (chosen.name && chosen.part && canAct(selected?.repository)) addSession(view, selected, { name: chosen.name, state: chosen.name === "you" ? "" : "ended" });
@@ -43,6 +45,7 @@ async function loadRights() {
 	if (!rights) return;
 	setGrant(rights.repository);
 	recent = rights.recent;
+	project = rights.project;
 	draw();
 }
 
@@ -67,6 +70,7 @@ hideLink();
 listenToControls();
 addEventListener("redraw", draw);
 addEventListener("keydown", onKey);
+addEventListener("focusin", onFocus);
 setInterval(updateAges, 15000);
 
 await loadRights();

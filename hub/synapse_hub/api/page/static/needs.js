@@ -1,6 +1,7 @@
 // Draw the list of things that need the user's attention, such as an agent's question or changes to review.
 
 import { actionButton, markSeen } from "./actions.js";
+import { withCommand } from "./commands.js";
 import { fill, find, make } from "./dom.js";
 import { canAct } from "./link.js";
 import { keyOf, option, rowsOf } from "./selection.js";
@@ -15,11 +16,10 @@ const canDismiss = (item) => hasMarks(item) && canAct(item.repository);
 
 /** Draw one item. If it concerns a row in the list of worktrees (`choice`), a click on it selects that row's changes. */
 function drawItem(item) {
-	const isFinished = item.kind === "finished", command = item.advice.indexOf("synapse-git ");
+	const isFinished = item.kind === "finished";
 	const text = item.choice ? option({}, item.choice, false, item.text) : item.text;
 	const detail = item.detail && make("div", { class: "detail" }, isFinished ? `“${item.detail}”` : item.detail);
-	const advice = item.advice && !(isFinished && item.choice) && make("span", { class: "advice" },
-		command < 0 ? item.advice : [item.advice.slice(0, command), make("code", {}, item.advice.slice(command))]);
+	const advice = item.advice && !(isFinished && item.choice) && make("span", { class: "advice" }, withCommand(item.advice));
 	return make("li", { class: `item ${item.kind}` }, make("span", { class: "kind" }, KINDS[item.kind]), make("div", {}, text, detail, advice),
 		make("span", { class: "since" }, item.where && `${visible(item.where)} · `, ago(item.at)),
 		item.canDismiss && actionButton("Seen", { "aria-label": `Seen: ${item.text}` }, () => markSeen([item])));

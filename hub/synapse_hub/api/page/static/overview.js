@@ -1,16 +1,17 @@
 // Draw everything except the review pane: the title, the items that need the user, the worktrees ("places") and the recent events.
 
 import { drawClaims } from "./claims.js";
+import { withCommand } from "./commands.js";
 import { fill, find, make } from "./dom.js";
 import { hue } from "./hues.js";
 import { typedIn } from "./link.js";
 import { drawNeeds } from "./needs.js";
 import { drawMachine, drawPlaces } from "./places.js";
-import { ownPlaces } from "./selection.js";
+import { ownPlaces, ownProject } from "./selection.js";
 import { clock } from "./times.js";
 import { count, visible } from "./words.js";
 
-const STATES = ["working", "idle", "blocked", "waiting for you"];
+const STATES = ["working", "idle", "blocked", "waiting for you", "with claims"];
 
 /** Map each repository to a name for display: its directory's name, or its whole path if two directories have the same name. */
 function repositoryNames(view) {
@@ -22,14 +23,16 @@ function repositoryNames(view) {
 
 function drawNews(one) {
 	const marks = { refused: "✕", conflict: "◆", override: "▲", landing: "✓", push: "↑", failed_landing: "✕" };
+	const text = one.kind === "conflict" ? withCommand(one.text) : [one.text];
 	return make("li", { class: one.kind, ...hue(one.agent) }, make("time", {}, clock(one.at)),
-		make("span", {}, marks[one.kind] ? make("span", { class: "mark", "aria-hidden": "true" }, marks[one.kind]) : "", make("b", {}, one.agent), ` ${one.text.replace(/-(?=\d)/g, "\u2011")}`)); // a non-breaking hyphen keeps "claude-1" on one line
+		make("span", {}, marks[one.kind] ? make("span", { class: "mark", "aria-hidden": "true" }, marks[one.kind]) : "", make("b", {}, one.agent), " ", ...text));
 }
 
 function stateOf(agent) {
 	if (agent.asking) return "waiting for you";
 	if (agent.waits.length) return "blocked";
-	return agent.state || (agent.tasks.length ? "working" : "");
+	// A holder without hooks has no state, and may be a person. Its claims do not show that it is working. A name with a slash is on another machine.
+	return agent.state || (agent.tasks.length && !agent.name.includes("/") ? "with claims" : "");
 }
 
 /** Return the page's title, which counts the agents by state. An agent that is in several worktrees counts once. */
@@ -51,7 +54,7 @@ export function drawOverview(view) {
 	drawClaims(view);
 	drawNeeds(view, names);
 	drawPlaces(view, names);
-	find("quiet").hidden = !typedIn || !view.worktrees.length || ownPlaces(view).length > 0;
+	find("quiet").hidden = !typedIn || !view.worktrees.length || ownPlaces(view).length > 0 || ownProject(view).length > 0;
 	find("quiet").textContent = `Nothing to show for ${visible(typedIn || "")}. In your other repositories:`;
 	find("team").hidden = !view.machines.length;
 	fill(find("machines"), view.machines.map((machine) => [`${machine.namespace} ${machine.name}`, machine]), drawMachine);

@@ -2,7 +2,7 @@
 
 import { counts, fill, find, make } from "./dom.js";
 import { hue } from "./hues.js";
-import { chosen, isUncertain, keyOf, option, ownPlaces, rowsOf } from "./selection.js";
+import { chosen, isUncertain, keyOf, option, ownPlaces, ownProject, rowsOf } from "./selection.js";
 import { ago } from "./times.js";
 import { count, few, visible } from "./words.js";
 
@@ -68,7 +68,7 @@ function drawRepository(group, old) {
 export function drawPlaces(view, names) {
 	const own = ownPlaces(view);
 	const groupOf = ({ repository }) => [repository, { name: names.get(repository), isOwn: repository === own[0]?.repository, places: [] }];
-	const groups = new Map([...own, ...view.worktrees, ...view.unfinished].map(groupOf));
+	const groups = new Map([...own, ...ownProject(view), ...view.worktrees, ...view.unfinished].map(groupOf));
 	for (const place of view.worktrees) groups.get(place.repository).places.push({ ...place, chosen: keyOf(place) === chosen.worktree ? chosen.name : null });
 	for (const line of view.unfinished) groups.get(line.repository).unfinished = line.text;
 	if (groups.size) fill(find("places"), [...groups], drawRepository);

@@ -37,6 +37,12 @@ function stampOf(view, place) {
 	return JSON.stringify([place.head, place.ahead, agents, happened, place.other_sides]);
 }
 
+/** Return a value that changes whenever somebody edits a worktree of the repository of `place`. The other side of a conflict is one of those. */
+function editsAround(view, place) {
+	const siblings = view.worktrees.filter((other) => other.repository === place.repository);
+	return JSON.stringify(siblings.flatMap((other) => other.agents.map((agent) => agent.work)));
+}
+
 const whose = (place, agent) => visible(agent.name ? `Changes by ${agent.name} in ${place.name}` : `Changes in ${place.name}`);
 
 /** Draw a drop-down list of the agents. It is for narrow windows, in which the list of worktrees is far below. */
@@ -114,7 +120,7 @@ export function drawReview(view) {
 	const part = parts.find((listed) => listed.name === chosen.part) || defaultPart(place, parts);
 	// Pin the selection, so that a new turn does not replace the turn that the user is about to undo.
 	if (part && canAct(place.repository)) chosen.part = part.name;
-	const diff = part && loadedDiff.get({ ...query, part: part.name }, stamp);
+	const diff = part && loadedDiff.get({ ...query, part: part.name }, part.isOther ? stamp + editsAround(view, place) : stamp);
 
 	find("whose").textContent = whose(place, agent);
 	find("earlier").hidden = !(turns?.turns?.length >= turnLimit);

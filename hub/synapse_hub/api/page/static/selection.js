@@ -37,6 +37,9 @@ export function ownPlaces(view) {
 	return view.worktrees.filter((place) => place.repository === own?.repository);
 }
 
+/** Return the row with the claims that count in that repository's whole project, such as the colleagues' claims, as a list of at most one. */
+export const ownProject = (view) => view.worktrees.filter((place) => place.project && place.project === view.project);
+
 /**
  * Make sure that a row is selected. The default is the session in which the user ran `synapse-git web`, or else the newest session.
  * If the selected agent has left, select another row in its worktree. Only the user switches to another repository.
