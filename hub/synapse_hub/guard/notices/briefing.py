@@ -132,11 +132,8 @@ class Briefing:
             lines.append(f"  and {len(by_holder) - _MOST_OTHERS} more: synapse-git status")
         if paths := _paths(home, [claim for claim in held if _is_explicit(claim) and not persons.is_persons(claim)]):
             lines.append("Do not change a claimed file, not even by a script: you could not commit it.")
-            # A wait is for files, and only the agent knows which of several it needs.
-            if len(paths) > 1 or os.path.isdir(os.path.join(home.outer.root, paths[0])):
-                lines.append("Below, replace PATH with the files that you need, relative to the repository's root.")
-                paths = ["PATH"]
-            lines.append(claim_wording.how_to_wait(self._sessions, agent, home, paths))
+            is_one_file = len(paths) == 1 and not os.path.isdir(os.path.join(home.outer.root, paths[0]))
+            lines.append(claim_wording.how_to_wait(self._sessions, agent, home, paths if is_one_file else ()))
         return lines
 
     def _environment(self, agent: str, here: Checkout) -> None:

@@ -34,9 +34,15 @@ def describe(claims: Sequence[Claim], paths: Sequence[str], now: float) -> list[
 def how_to_wait(sessions: Sessions, agent: str, here: Checkout, files: Sequence[str]) -> str:
     """Return the advice to wait for ``files``, which ends with the command.
 
-    The hook of an agent that can be woken permits that command without asking the user.
+    The hook of an agent that can be woken permits that command without asking the user. ``files`` is empty if only the
+    agent knows which files it needs. It then gets a pattern, which must not look like a command that it can paste.
     """
-    wait = PrintedWait(here.outer.root, tuple(files), reserves_for=agent)
-    if sessions.is_woken(agent):
+    wait = PrintedWait(here.outer.root, tuple(files) or ("FILE",), reserves_for=agent)
+    if not sessions.is_woken(agent):
+        if files:
+            return background_waits.short_advice(wait.operands)
+        return f"Do your other work first, or wait with `check --wait 100s {wait.operands}` of `synapse-git`."
+    if files:
         return background_waits.advice(wait.command)
-    return background_waits.short_advice(wait.operands)
+    pattern = f"`synapse-git` with the arguments `{wait.command.removeprefix('synapse-git ')}`"
+    return background_waits.advice(f"{pattern}. Replace only FILE, by the paths that you need.")

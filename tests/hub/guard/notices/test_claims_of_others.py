@@ -72,14 +72,19 @@ def test_notes_are_quoted_and_cut_and_only_three_holders_are_listed(box, repo):
     assert "  and 2 more: synapse-git status" in lines
 
 
-@pytest.mark.parametrize("claimed", ["src/a.py", "src"])
-def test_the_printed_wait_runs_without_approval(box, claim_elsewhere, claimed):
+def test_the_printed_wait_runs_without_approval(box, claim_elsewhere):
     box.done("synapse-git", "agents", "install", "claude")
     agent = attended(box)
-    claim_elsewhere(claimed)
-    command = re.search(r"synapse-git claim .*--wait.*", prompt(agent))[0]
-    assert ("PATH" in command) == (claimed == "src")
-    assert agent.dry_run(command.replace("PATH", "src/a.py")).permitted
+    claim_elsewhere("src/a.py")
+    assert agent.dry_run(re.search(r"synapse-git claim .*--wait.*", prompt(agent))[0]).permitted
+
+
+def test_the_wait_for_a_file_in_a_claimed_folder_runs_without_approval(box, claim_elsewhere):
+    box.done("synapse-git", "agents", "install", "claude")
+    agent = attended(box)
+    claim_elsewhere("src")
+    arguments = re.search(r"with the arguments `(.*)`", prompt(agent))[1]
+    assert agent.dry_run(f"synapse-git {arguments.replace('FILE', 'src/a.py')}").permitted
 
 
 @pytest.mark.parametrize(
