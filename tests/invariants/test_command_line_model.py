@@ -1,11 +1,12 @@
 """Random sequences of real commands, compared with a simple model of who holds which task.
 
-The seeded sequences mix claims, handoffs, takeovers, expiry, undos, crashes and commits. The model imports nothing from
-the product, so it cannot share a bug with it.
+The seeded sequences mix claims, handoffs, takeovers, expiry, undos, crashes and commits. In a team, they also stop the
+hubs, and push. The model imports nothing from the product, so it cannot share a bug with it.
 
-Spec: INV-ME-1, INV-ME-2, INV-EF-1, INV-EF-2, INV-CR-2, INV-CR-3, INV-RR-1
+Spec: INV-ME-1, INV-ME-2, INV-EF-1, INV-EF-2, INV-CR-2, INV-CR-3, INV-RR-1, INV-MH-5, INV-MH-6
 """
 
+import json
 import os
 import random
 import re
@@ -19,6 +20,8 @@ from itertools import count
 import pytest
 
 from tests.faults.scale import LONG
+from tests.hub.team.hosts import pair, saved_claims_file
+from tests.support.box import Box
 from tests.support.waiting import until
 
 SCOPES = {"basket": {"one", "two"}, "login": {"two", "three"}, "docs": {"four", "five"}}
@@ -258,6 +261,98 @@ class SuccessionRun(Run):
             assert self.box.done("git", "show", "--format=", "--name-only").split() == expected
         for task in tasks:
             task.unfinished.clear()
+
+
+class TeamRun:
+    """A sequence in which agents on an owner and a member claim, commit and push, while the hubs stop and restart.
+
+    An agent is a pair of its machine and its name.
+    """
+
+    def __init__(self, owner, member, seed):
+        self.owner, self.member, self.is_owner_up = owner, member, True
+        self.random, self.numbers = random.Random(seed), count(1)
+        self.tasks = {}
+
+    def saved_tasks(self):
+        """Return the name and epoch of each task that the member has saved with a report."""
+        try:
+            lines = json.loads(saved_claims_file(self.member).read_text())["owners"][self.owner.name]["claims"]
+        except FileNotFoundError:
+            return set()
+        return {(line["claim"]["task_id"], line["claim"]["epoch"]) for line in lines if line["claim"]["report"]}
+
+    def change_claims(self):
+        """Release the old tasks. An agent on each machine then claims a new one."""
+        for name, task in self.tasks.items():
+            task.holder[0].done("synapse-git", "release", "-t", name, agent=task.holder[1])
+        names = [self.random.choice(["basket", "login"]), "docs"]
+        self.random.shuffle(names)
+        self.tasks = {}
+        for name, (host, agent) in zip(names, [(self.owner, "ana"), (self.member, "bob")], strict=True):
+            answer = host.synapse("claim", *SCOPES[name], "-t", name, "--json", agent=agent).json()
+            self.tasks[name] = Task((host, agent), SCOPES[name], answer["epoch"])
+        until(lambda: self.saved_tasks() == {(name, task.epoch) for name, task in self.tasks.items()}, 30)
+
+    def stop_owner(self):
+        self.owner.stop_hub()
+        self.is_owner_up = False
+
+    def start_owner(self):
+        self.owner.done("synapse-git", "hub", "start")
+        self.is_owner_up = True
+
+    def stop_member(self):
+        self.member.stop_hub()
+
+    def kill_member(self):
+        os.kill(self.member.hub_pid(), signal.SIGKILL)
+        until(lambda: not self.member.hub_pid())
+
+    def commit_and_push(self, host, agent, folder):
+        """Try to commit a file in ``folder``, and to push it to main. A refused commit is made with an override."""
+        holder = next((task.holder for task in self.tasks.values() if folder in task.folders), None)
+        print(f"{agent} on {host.name} changes {folder}, which {holder and holder[1]} holds")
+        overriding = ("env", "SYNAPSE_OVERRIDE=test", "git")
+        host.done("git", "fetch", "-q")
+        host.done(*overriding, "reset", "-q", "--hard", "origin/main")
+        committed = host.commit(f"{folder}/{next(self.numbers)}.txt", agent)
+        if holder in (None, (host, agent)):
+            assert committed.code == 0, committed.text
+        else:
+            assert committed.code and "SCOPE_CONFLICT" in committed.text
+            host.done(*overriding, "commit", "-qm", "x", agent=agent)
+        pushed = host.git("push", "-q", "origin", "HEAD:main", agent=agent)
+        # Git does not say which agent of a machine wrote a commit, so the holder's machine may push.
+        is_allowed = holder is None or holder[0] is host
+        has_arrived = host.done("git", "rev-parse", "HEAD") == host.done("git", "rev-parse", "origin/main")
+        assert (pushed.code == 0, has_arrived) == (is_allowed, is_allowed), pushed.text
+
+    def compare(self):
+        """Let a stranger on the member try the colleague's claim, and then anybody try any folder."""
+        (colleagues,) = (task for task in self.tasks.values() if task.holder[0] is self.owner)
+        self.commit_and_push(self.member, "ben", self.random.choice(sorted(colleagues.folders)))
+        agents = [(self.member, "bob"), (self.member, "ben")]
+        if self.is_owner_up:  # any hook on that machine would start its hub
+            agents += [(self.owner, "ana"), (self.owner, "al")]
+        self.commit_and_push(*self.random.choice(agents), self.random.choice(sorted(set().union(*SCOPES.values()))))
+
+    def play(self, rounds):
+        for _ in range(rounds):
+            restarts = self.random.sample(["stop_member", "kill_member"], 2)
+            # At least one of the member's restarts comes while the owner is away.
+            outages = [*self.random.sample(["stop_owner", restarts[0]], 2), restarts[1]]
+            for step in ("change_claims", *outages, "start_owner"):
+                print(step)
+                getattr(self, step)()
+                self.compare()
+
+
+@pytest.mark.hub
+@pytest.mark.parametrize("seed", range(10 if LONG else 1))
+def test_a_members_saved_claims_stop_commits_and_pushes_through_outages(tmp_path, seed):
+    with Box(tmp_path) as box, pair(box, tmp_path, "--edits", ("warn", "lock")[seed % 2]) as (owner, member):
+        TeamRun(owner, member, seed).play(3 if LONG else 1)
 
 
 @pytest.mark.parametrize("seed", range(20 if LONG else 1))

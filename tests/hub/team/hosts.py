@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from synapse_git.base import hub_process
 from synapse_git.client import hub_client
 from tests.support.box import Box, Result
 
@@ -101,6 +102,11 @@ def pair(box: Box, root: Path, *init_options: str) -> Iterator[tuple[Host, Host]
 def heard(host: Host) -> None:
     """Make the host's hub reload hub.toml and contact its peers at once, by sending it SIGHUP."""
     os.kill(host.hub_pid(), signal.SIGHUP)
+
+
+def saved_claims_file(host: Host) -> Path:
+    """The file in which a member keeps the claims that it last heard of."""
+    return Path(hub_process.state_dir(host.env), "known-claims.json")
 
 
 def switch(owner: Host, edits: str) -> None:

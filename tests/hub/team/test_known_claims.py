@@ -11,21 +11,16 @@ import time
 
 import pytest
 
-from synapse_git.base import hub_process
-from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, pair
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, pair, saved_claims_file
 from tests.support.waiting import until
 
 DAY_S = 86_400
 
 
-def saved_file(host):
-    return host.root.joinpath(hub_process.state_dir(host.env), "known-claims.json")
-
-
 def claim_and_save(owner, member, *arguments):
     """Let the owner's agent ana take a claim, and wait until the member has saved it."""
     owner.done("synapse-git", "claim", *arguments, agent="ana")
-    until(saved_file(member).exists, PROMPTLY_S)
+    until(saved_claims_file(member).exists, PROMPTLY_S)
 
 
 def is_refused(host, path, agent="ben"):
@@ -49,7 +44,7 @@ def test_a_known_claim_refuses_while_the_owner_is_away(box, tmp_path):
         assert "SYNAPSE_OVERRIDE" in refused.err
         b.done("env", "SYNAPSE_OVERRIDE=agreed", "git", "commit", "-qm", "x")
         a.done("synapse-git", "release", "src", agent="ana")
-        until(lambda: not saved_file(b).exists(), 3 * PROMPTLY_S)
+        until(lambda: not saved_claims_file(b).exists(), 3 * PROMPTLY_S)
         a.stop_hub()
         assert b.commit("src/b.py", "ben").code == 0
 
@@ -70,7 +65,7 @@ def test_the_saved_file_is_private_and_ends_claims_by_the_wall_clock(team):
     claim_and_save(a, b, "src", "--ttl", "3d")
     a.stop_hub()
     b.stop_hub()
-    path = saved_file(b)
+    path = saved_claims_file(b)
     stored = json.loads(path.read_text())
     (line,) = stored["owners"]["a"]["claims"]
     assert stat.S_IMODE(path.stat().st_mode) == 0o600
@@ -81,7 +76,7 @@ def test_the_saved_file_is_private_and_ends_claims_by_the_wall_clock(team):
     for damaged in ('{"format": 1, "own', '{"format": 2, "owners": {}}'):
         b.stop_hub()
         path.write_text(damaged)
-        assert b.synapse("check", "src/a.py", agent="ben").code == 0
+        assert "was not checked" in b.commit(f"src/{len(damaged)}.py", "ben").err
 
 
 @pytest.mark.parametrize("how", ["leave", "remove"])
@@ -92,7 +87,7 @@ def test_a_machine_that_is_out_of_the_team_drops_the_claims(team, how):
         b.done("synapse-git", "team", "leave")
     else:
         a.done("synapse-git", "team", "remove", NAMESPACE, "b")
-    until(lambda: not saved_file(b).exists(), 3 * PROMPTLY_S)
+    until(lambda: not saved_claims_file(b).exists(), 3 * PROMPTLY_S)
     a.stop_hub()
     b.stop_hub()
     assert b.commit("src/a.py", "ben").code == 0
