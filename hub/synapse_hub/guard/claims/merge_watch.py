@@ -23,9 +23,9 @@ from msgspec.structs import replace
 from synapse_git.agents import agent_names
 from synapse_git.base import os_paths, repo_paths
 from synapse_git.base.claim_kinds import ClaimKind
-from synapse_git.base.constants import NAMES_TREE
+from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, NAMES_TREE
 from synapse_git.base.errors import SynapseError
-from synapse_git.repo import checkout, guard_settings, refs
+from synapse_git.repo import checkout, guard_settings, operations, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.core.claim import Claim, comparable
@@ -42,7 +42,7 @@ from synapse_hub.service.team import claim_work
 from synapse_hub.threads import in_thread
 
 # How long a check waits for the proof of a merge. After that, the claim still counts for that check.
-_CATCH_UP_S = 2.0
+_CATCH_UP_S = CLIENT_DEADLINE_SECONDS / 4
 
 log = logging.getLogger("synapse_hub")
 
@@ -62,10 +62,18 @@ class _Watched:
     lock: threading.Lock = field(default_factory=threading.Lock)
     noted: list[tuple[str, str, str]] = field(default_factory=list)
     stamp: object = None
+    looked_at: float = 0.0
     ends_at_merge: bool = False
     report: WorkReport | None = None
     is_merged: bool = False
     request: futures.Future[str] | None = None
+
+    def starts_look(self, stamp: object) -> bool:
+        """Return true if ``stamp`` calls for a new look, and drop the last proof in that case."""
+        if stamp == self.stamp:
+            return False
+        self.stamp, self.looked_at, self.is_merged = stamp, time.time(), False
+        return True
 
 
 class _Round:
@@ -114,7 +122,9 @@ class MergeWatch:
     def before_check(self, directory: str) -> None:
         """Call `catch_up` for the project of ``directory``, if a claim there ends with a merge."""
         with suppress(SynapseError, OSError):
-            if self._known.awaited and (root := checkout.root_around(directory)):
+            root = checkout.root_around(directory) if self._known.awaited else ""
+            # A rebase would pay for a look at each of its commits.
+            if root and not operations.is_in_series(checkout.at(root)):
                 for namespace in self._known.awaited & {self._checkouts.at(root).namespace()}:
                     self.catch_up(namespace)
 
@@ -129,8 +139,7 @@ class MergeWatch:
         """
         services, before, this_round = self._services, [*self._watched], _Round()
         own = {claim.key: claim for claim in self._own() if claim.kind is ClaimKind.EXPLICIT or claim.key in before}
-        teams = (claim for name in services.team.settings.namespaces for claim in services.claims.of_all_machines(name))
-        claims = {claim.key: claim for claim in teams if claim.until_merged} | own
+        claims = {claim.key: claim for claim in self._of_teams() if claim.until_merged} | own
         for key in before:
             # After a restart, a member may not know all of its claims until the owner has answered.
             if key not in claims and not services.claims.silent_owner(key):
@@ -157,6 +166,10 @@ class MergeWatch:
         agents = (agent for agent in state.by_owner if names.host(agent) == names.me)
         return [claim for agent in agents for claim in state.owned(agent, now) if claim.worktree != NAMES_TREE]
 
+    def _of_teams(self) -> Iterator[Claim]:
+        for namespace in self._services.team.settings.namespaces:
+            yield from self._services.claims.of_all_machines(namespace)
+
     def _open(self, *git_dirs: str) -> Iterator[Checkout]:
         """Yield the checkouts of those ``git_dirs`` that still have one."""
         for git_dir in filter(os.path.isdir, git_dirs):
@@ -172,16 +185,14 @@ class MergeWatch:
         for git_dir in git_dirs:
             watched.works.setdefault(checkout.shared(git_dir), Work()).git_dirs.add(git_dir)
         repositories = [(this_round.stamp(path), len(work.git_dirs)) for path, work in watched.works.items()]
-        stamp = claim.paths, claim.epoch, repositories
-        if stamp != watched.stamp:
+        if watched.starts_look((claim.paths, claim.epoch, repositories)):
             # If the look fails, nobody may prove the merge from an outdated report.
-            watched.stamp, watched.is_merged = stamp, False
             watched.report = claim.report and replace(claim.report, has_further_work=True)
             self._look(claim, watched, this_round)
 
     def _look(self, claim: Claim, watched: _Watched, this_round: _Round) -> None:
         """Find the claim's work in each repository. Files are spelled as in claims here."""
-        since, opened, reports = time.time(), [], []
+        opened, reports = [], []
         changed, unmerged, uncommitted = set[str](), set[str](), set[str]()
         for common_dir, work in watched.works.items():
             # The holder's worktree may have been removed, while its branch is still under review.
@@ -194,13 +205,12 @@ class MergeWatch:
                 watched.noted.remove(noted)
                 work_tracking.note_commit(work, now, *noted[1:], covered)
             found = work_tracking.survey(work, now, covered)
-            for ref, change in work.changes.items():
-                changed.update(in_tree([*change.files], here))
-                unmerged.update(in_tree([*(found[ref] or change).files], here))
+            changed.update(in_tree([*found.changed], here))
+            unmerged.update(in_tree([*found.unmerged], here))
             in_use = [*self._open(*work_tracking.checkouts_with(work, now))]
             uncommitted.update(in_tree([*work_tracking.put_aside(work, now, covered)], here))
             uncommitted.update(*(_covered(claim, there.outer, self._ends.unfinished(there)) for there in in_use))
-            reports.append(work_reports.write(work, now, found, covered))
+            reports.append(work_reports.write(work, now, found.by_ref, covered))
             opened += in_use or [here]
         self._file.put(claim.key, watched.works)
         # A commit during the look would have turned uncommitted work into work that the look has not seen.
@@ -211,16 +221,14 @@ class MergeWatch:
         watched.is_merged = claim.until_merged and bool(changed) and not (unmerged or uncommitted)
         if watched.ends_at_merge and not claim.until_merged and changed - unmerged:
             for here in opened:
-                self._ends.end_merged(here, claim, changed, unmerged | uncommitted, since)
+                self._ends.end_merged(here, claim, changed, unmerged | uncommitted, watched.looked_at)
 
     def _prove(self, claim: Claim, watched: _Watched, this_round: _Round) -> None:
         """Compare the report of another machine's claim with each clone here, unless nothing has changed."""
         entries = self._services.hub.state.worktrees.values()
         clones = sorted({entry.repository for entry in entries if entry.namespace == claim.namespace})
-        stamp = claim.epoch, claim.report, [*map(this_round.stamp, clones)]
-        if stamp == watched.stamp:
+        if not watched.starts_look((claim.epoch, claim.report, [*map(this_round.stamp, clones)])):
             return
-        watched.stamp, watched.is_merged = stamp, False
         for common_dir in clones:
             here = next(self._open(*checkout.all_git_dirs(common_dir)), None)
             if here and claim.report and work_reports.proves_merge(claim.report, this_round.branches(here)):
@@ -233,8 +241,11 @@ class MergeWatch:
                 watched.request = self._loop.start(claim_work.end_as_merged(self._services, claim))
             elif watched.report and claim.report not in (None, watched.report):
                 watched.request = self._loop.start(claim_work.send_report(self._services, claim, watched.report))
-        if waits and watched.is_merged and watched.request:
-            futures.wait([watched.request], _CATCH_UP_S)
+        # The claim counts until the holder's hub has confirmed its end. That hub may be asleep, so wait only once.
+        while waits and watched.is_merged and time.time() < watched.looked_at + _CATCH_UP_S:
+            if claim.key not in {live.key for live in (*self._own(), *self._of_teams())}:
+                break
+            time.sleep(0.05)
 
 
 def _ends_at_merge(claim: Claim, here: Checkout) -> bool:

@@ -76,6 +76,14 @@ class Unmerged(NamedTuple):
     files: set[str]
 
 
+class Survey(NamedTuple):
+    """The claimed files that the work has ``changed``, those of them that are ``unmerged``, and each ref's part."""
+
+    changed: set[str]
+    unmerged: set[str]
+    by_ref: dict[str, Unmerged | None]
+
+
 class Branches:
     """A repository's branches at one moment. All claims share its cached answers."""
 
@@ -166,7 +174,7 @@ def note_commit(work: Work, now: Branches, ref: str, commit: str, covered: Cover
             _remember(work, now, ref, BranchWork(names, parents[commit][0], commit, frozenset(files)), covered)
 
 
-def survey(work: Work, now: Branches, covered: Covered) -> dict[str, Unmerged | None]:
+def survey(work: Work, now: Branches, covered: Covered) -> Survey:
     """Bring ``work`` up to date, and compare each of its `Work.changes` with the base."""
     for git_dir in sorted(work.git_dirs & now.heads.keys()):
         if not work.granted_on:
@@ -183,7 +191,11 @@ def survey(work: Work, now: Branches, covered: Covered) -> dict[str, Unmerged | 
             _replaces(work, now, other, ref) for other in work.changes.keys() - {ref}
         ):
             del work.changes[ref]
-    return {ref: now.unmerged(ref, change, covered) for ref, change in work.changes.items()}
+    found = Survey(set(), set(), {ref: now.unmerged(ref, change, covered) for ref, change in work.changes.items()})
+    for ref, change in work.changes.items():
+        found.changed.update(change.files)
+        found.unmerged.update((found.by_ref[ref] or change).files)
+    return found
 
 
 def _follow(work: Work, now: Branches, ref: str, branch: BranchWork, covered: Covered) -> None:

@@ -1,0 +1,114 @@
+"""Real hubs end a claim when its work is merged, and keep its report current."""
+
+import pytest
+
+from synapse_git.client import hub_client
+from tests.hub.team.hosts import NAMESPACE, pair
+from tests.support.hooking import allowed, refused
+from tests.support.waiting import until, until_housekeeping_has_run
+
+PROPOSE = "echo more >>src/a.py && git commit -qam change && git push -qu origin HEAD"
+
+
+@pytest.fixture
+def team(box, tmp_path):
+    """The owner, and a member whose agent ana holds src/a.py until her pushed branch is merged."""
+    with pair(box, tmp_path, "--edits", "warn") as (owner, member):
+        member.done("git", "switch", "-qc", "work")
+        member.done("synapse-git", "claim", "src/a.py", "-t", "basket", "--until-merged", agent="ana")
+        member.done("sh", "-c", PROPOSE, agent="ana")
+        until(lambda: report(owner)["files"] and not report(owner)["has_further_work"])
+        yield owner, member
+
+
+def claims(host):
+    return [claim for claim in hub_client.claims(host.env) if claim["task_id"] == "basket"]
+
+
+def report(host):
+    return claims(host)[0]["report"]
+
+
+def squash_on_the_forge(box, host):
+    url = host.done("git", "remote", "get-url", "origin").strip()
+    script = 'git clone -q "$0" forge && cd forge && git merge -q --squash origin/work && git commit -qm squashed'
+    box.done("sh", "-c", f"{script} && git push -q origin main :work", url, cwd=box.home)
+
+
+def test_a_commit_right_after_the_pull_is_not_refused(box, team):
+    owner, member = team
+    squash_on_the_forge(box, owner)
+    refused(owner.commit("src/a.py", "bob"))
+    owner.done("git", "reset", "-q", "--hard")
+    script = "git pull -q && echo mine >>src/a.py && git commit -qam mine"
+    allowed(owner.run("sh", "-c", script, agent="bob"))
+    until(lambda: "merged" in member.done("synapse-git", "inbox", agent="ana"))
+
+
+def test_uncommitted_work_is_reported_and_keeps_the_claim(box, team):
+    owner, member = team
+    member.write("src/a.py", "further\n")
+    until(lambda: report(owner)["has_further_work"])
+    squash_on_the_forge(box, owner)
+    for host in team:
+        host.done("git", "fetch", "-q")
+    until(lambda: not report(owner)["files"])
+    assert report(owner)["has_further_work"]
+    member.done("git", "checkout", "src/a.py", agent="ana")
+    until(lambda: not claims(owner))
+
+
+def test_the_holder_proves_the_merge_of_a_deleted_branch_after_a_restart(box, team):
+    owner, member = team
+    member.stop_hub()
+    squash_on_the_forge(box, owner)
+    script = "git switch -q main && git pull -q --prune && git branch -qD work"
+    member.done("sh", "-c", script.replace("git ", "git -c core.hooksPath=/dev/null "))
+    member.done("synapse-git", "status")
+    until(lambda: not claims(owner))
+
+
+def test_work_in_a_later_worktree_counts_and_outlasts_that_worktree(box, tmp_path):
+    with pair(box, tmp_path, "--edits", "warn") as (owner, member):
+        first, second = member.repo.parent / "first", member.repo.parent / "second"
+        member.done("git", "worktree", "add", "-q", first)
+        member.done("synapse-git", "claim", "src/a.py", "-t", "basket", "--until-merged", agent="ana", cwd=first)
+        member.done("git", "worktree", "add", "-qb", "work", second)
+        member.done("sh", "-c", PROPOSE, agent="ana", cwd=second)
+        until(lambda: report(owner)["files"])
+        for worktree in (first, second):
+            member.done("git", "worktree", "remove", worktree)
+        for _ in range(2):
+            until_housekeeping_has_run(member)
+        assert claims(owner)[0]["namespace"] == NAMESPACE
+        squash_on_the_forge(box, owner)
+        member.done("git", "fetch", "-q")
+        until(lambda: not claims(owner))
+
+
+def test_an_idle_hub_starts_no_process(team):
+    def is_idle(host, trace):
+        trace.write_text("")
+        for _ in range(2):
+            until_housekeeping_has_run(host)
+        return not trace.read_text()
+
+    for host in team:
+        trace = host.home / "trace"
+        host.done("git", "config", "--global", "trace2.normalTarget", trace)
+        # The trace does show the hub's processes.
+        host.done("git", "-c", "core.hooksPath=/dev/null", "branch", "moved")
+        until(lambda trace=trace: "for-each-ref" in trace.read_text())
+        until(lambda host=host, trace=trace: is_idle(host, trace), 60)
+
+
+def test_without_a_team_a_quick_merge_ends_the_claim_and_a_commit_does_not(box, repo):
+    box.done("git", "config", "synapse.guard.releaseOn", "commit")
+    box.done("git", "switch", "-qc", "work")
+    box.done("synapse-git", "claim", "src", "-t", "basket", "--until-merged", agent="ana")
+    box.done("sh", "-c", "echo more >>src/a.py && git commit -qam change", agent="ana")
+    until_housekeeping_has_run(box)
+    assert claims(box)
+    script = "echo more >>src/b.py && git commit -qam more && git switch -q main && git merge -q work"
+    box.done("sh", "-c", script, agent="ana")
+    until(lambda: not claims(box))
