@@ -195,8 +195,6 @@ def _change(state: State, event: events.Event) -> State:  # noqa: C901 - one cas
             return replace(state, epoch=max(state.epoch, event.epoch), team=with_ownership(state.team, event))
         case events.NamespaceCeded():
             return _cede(state, event)
-        case events.CheckpointInherited(data=None):
-            return replace(state, checkpoints=state.checkpoints.without(event.key))
         case events.CheckpointInherited():
             return _keep_checkpoint(state, event.key, event.at, event.data)
         case _ if isinstance(event, events.OwnershipEvent):
@@ -276,6 +274,9 @@ def _drop_keeping_checkpoint(state: State, key: TaskKey, at: float) -> State:
 
 
 def _keep_checkpoint(state: State, key: TaskKey, at: float, data: Any) -> State:
+    """Keep ``data`` for the task's next holder, or drop the kept checkpoint if ``data`` is None."""
+    if data is None:
+        return replace(state, checkpoints=state.checkpoints.without(key))
     keep_s, capacity = constants.CHECKPOINT_RETENTION_SECONDS, constants.MAX_RETAINED_CHECKPOINTS
     return replace(state, checkpoints=state.checkpoints.put(key, at, data, keep_s=keep_s, capacity=capacity))
 
