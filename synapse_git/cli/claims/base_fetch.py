@@ -17,7 +17,7 @@ from synapse_git.base import content_kinds, files, repo_paths, texts
 from synapse_git.base.errors import SynapseError
 from synapse_git.cli.common import output, path_display
 from synapse_git.cli.common.context import Context
-from synapse_git.client import base_versions, hub_client
+from synapse_git.client import hub_client
 from synapse_git.repo import git, git_config, no_hooks, uncommitted
 
 _TIMEOUT_S = 5.0
@@ -41,7 +41,9 @@ _NAMES_PROGRAM = r"""(?x)
 
 def fetch(context: Context, name: str = "") -> bool:
     """Fetch the branch ``name``, or else the checkout's base. If that fails or is unsafe, say so and return false."""
-    from synapse_git.landing.destinations import network  # slow to load
+    # Imported late, since few claims fetch.
+    from synapse_git.client import base_versions
+    from synapse_git.landing.destinations import network
     from synapse_git.landing.model import steps
 
     here = context.checkout.outer
@@ -100,12 +102,13 @@ def _keep_fetching(context: Context, paths: Sequence[str], is_over: threading.Ev
     output.message("note: this wait goes on, but fetches no more. It may miss the merge until you fetch")
 
 
-def for_unmergeable(context: Context, paths: Sequence[str]) -> None:
-    """In a team, fetch the base if Git cannot merge one of the files under the claimed ``paths``."""
+def for_unmergeable(context: Context, paths: Sequence[str]) -> bool:
+    """In a team, fetch the base if Git cannot merge a file under the claimed ``paths``. Return true after a fetch."""
     here = context.checkout.outer
     with suppress(SynapseError):  # the claim is granted
         if not context.is_embedded and here.project() and _has_unmergeable(here.root, paths):
-            fetch(context)
+            return fetch(context)
+    return False
 
 
 def _has_unmergeable(root: str, paths: Sequence[str]) -> bool:

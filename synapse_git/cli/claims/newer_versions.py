@@ -6,9 +6,12 @@ our background server, and compares them with the commits in this checkout.
 
 from __future__ import annotations
 
+import contextvars
 import posixpath
+import threading
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import closing
+from functools import partial
 from typing import Any
 
 from synapse_git.base import repo_paths, texts
@@ -16,10 +19,9 @@ from synapse_git.base.errors import SynapseError
 from synapse_git.cli.claims import base_fetch
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
-from synapse_git.client import base_versions, hub_client
-from synapse_git.repo import commit_lists, refs
+from synapse_git.client import hub_client
+from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
-from synapse_git.repo.git_objects import GitObjects
 
 _SHOWN_BRANCHES = 3
 # How far back HEAD is searched for a colleague's commits.
@@ -32,7 +34,23 @@ _MAX_BYTES = 32 << 20
 _Branch = Mapping[str, Any]
 
 
-def mention(context: Context, claimed: Sequence[str], *, may_fetch: bool = True) -> None:
+class EarlyLook(threading.Thread):
+    """Compares the claimed paths with the base while the hub is being asked, so that `claim` takes no longer for it."""
+
+    def __init__(self, here: Checkout, claimed: Sequence[str]) -> None:
+        super().__init__(daemon=True)
+        # The copied context carries `git.unconfined` into the thread.
+        self._look = partial(contextvars.copy_context().run, _base_note, here, claimed)
+        self.note = ""
+        self.start()
+
+    def run(self) -> None:
+        self.note = self._look()
+
+
+def mention(
+    context: Context, claimed: Sequence[str], *, may_fetch: bool = True, early: EarlyLook | None = None
+) -> None:
     """Print a note for each branch that has changes in ``claimed`` which this checkout lacks.
 
     An empty ``claimed`` means the whole worktree. This never raises, because the claim has already been granted.
@@ -40,10 +58,19 @@ def mention(context: Context, claimed: Sequence[str], *, may_fetch: bool = True)
     if context.json:
         return
     here, claimed = context.checkout, claimed or [repo_paths.ROOT]
-    if may_fetch:
-        base_fetch.for_unmergeable(context, claimed)
-    for note in filter(None, [base_versions.note(here, claimed), *_notes(context.hub, here, claimed)]):
+    has_fetched = may_fetch and base_fetch.for_unmergeable(context, claimed)
+    notes = _notes(context.hub, here, claimed)
+    if early:
+        early.join()
+    base_note = early.note if early and not has_fetched else _base_note(here, claimed)
+    for note in filter(None, [base_note, *notes]):
         output.message(f"note: {note}")
+
+
+def _base_note(here: Checkout, claimed: Sequence[str]) -> str:
+    from synapse_git.client import base_versions  # slow to load
+
+    return base_versions.note(here, claimed)
 
 
 def _notes(env: Mapping[str, str], here: Checkout, claimed: Sequence[str]) -> list[str]:
@@ -71,6 +98,9 @@ def _newer_branches(env: Mapping[str, str], here: Checkout, claimed: Sequence[st
     branches = reply.document["branches"]
     if not branches:
         return []
+    # Imported late, so that `synapse-git claim` starts faster.
+    from synapse_git.repo import commit_lists
+
     own_commits = set(commit_lists.ids(here.root, "HEAD", limit=_RECENT_COMMITS, missing="skip"))
     scope = set(claimed)
     newer = []
@@ -90,6 +120,7 @@ def _has_edits(here: Checkout, branch: _Branch, path: str) -> bool:
     branch as unmerged, until she fetches.
     """
     from synapse_git.merging.outlines import ranges  # slow to load
+    from synapse_git.repo.git_objects import GitObjects
 
     edits = branch.get("edits", {}).get(path)
     if not edits or not path.isprintable():
