@@ -30,3 +30,28 @@ def test_a_colleagues_claim_does_not_stop_a_pull_of_the_file(team, pull):
     agent.run("git fetch -q")
     assert "Stop" not in agent.run(f"git pull -q {pull}").told
     assert (member.repo / "src/a.py").read_text() == "by ana\n"
+
+
+def test_a_new_session_on_a_member_inherits_a_claim_that_still_stops_the_owner(team):
+    owner, member = team
+    member.done("git", "switch", "-qc", "basket")
+    proposer = SimulatedAgent.started(member)
+    proposer.run("synapse-git claim src/a.py --until-merged")
+    proposer.write("src/a.py")
+    proposer.run("git commit -qam basket && git push -qu origin HEAD")
+    proposer.exit()
+    member.stop_hub()
+    member.done("synapse-git", "hub", "start")
+    heir = SimulatedAgent.started(member)
+    heir.write("src/a.py", "reviewed\n")
+    heir.run("git commit -qam review")
+    refused = owner.commit("src/a.py", "ana")
+    assert f"held by b/{heir.name} until its work is merged" in refused.err
+
+
+def test_a_member_says_that_a_claim_ends_with_the_merge(team):
+    owner, member = team
+    owner.done("synapse-git", "claim", "src/a.py", "--until-merged", agent="ana")
+    assert "until its work is merged" in SimulatedAgent.started(member).write("src/a.py", check=False).refusal
+    assert "until its work is merged" in member.synapse("claim", "src/a.py", agent="ben").err
+    assert "until its work is merged" in member.commit("src/a.py", "ben").err

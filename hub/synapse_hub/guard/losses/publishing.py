@@ -21,6 +21,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GITLINK
 from synapse_git.repo.project_hooks import LONGEST_HOOKS_S
 from synapse_hub.core.foreign_edits import SeenChange
+from synapse_hub.guard.claims import inheritance
 from synapse_hub.guard.claims.line_claims import LineClaims
 from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.guard.losses.approved_changes import ApprovedCalls, is_approved
@@ -94,11 +95,19 @@ class Publisher:
         if changes and watched.recorder.tree.exists():
             here = self._checkouts.at(watched.root)
             if edits := [change for change in changes if _is_an_edit(change)]:
+                self._inherit_claims(here, edits)
                 trespasses = (change for change in edits if not self._is_allowed(here, watched.recorder, change))
                 seen = [self._as_seen_change(here, change) for change in trespasses]
                 self._loop.wait(claimed_files.judge(self._services, here.namespace(), here.tree(), seen))
             self._on_changes(here, changes)
         return True
+
+    def _inherit_claims(self, here: Checkout, edits: Sequence[RecordedChange]) -> None:
+        """Give an agent the claims that an ended session has left on the files that its script has changed."""
+        for change in edits:
+            if len(agents := change.entry.writer.agents) == 1:
+                paths = [here.spell(change.path)]
+                inheritance.inherit(self._services, self._loop, self._lines.sessions, agents[0], here, paths)
 
     def _as_seen_change(self, here: Checkout, change: RecordedChange) -> SeenChange:
         """Convert a change to the form in which it is checked against the claims."""

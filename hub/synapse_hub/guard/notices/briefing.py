@@ -22,6 +22,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.core.claim import Claim, tree_key
 from synapse_hub.guard.calls.hook_run import HookRun
+from synapse_hub.guard.claims import inheritance
 from synapse_hub.guard.claims.checks import ClaimChecks
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.notices import claim_wording, introduction, worktree_notices
@@ -107,11 +108,14 @@ class Briefing:
     def _claims_of_others(self, agent: str, home: Checkout) -> Iterator[Claim]:
         """Yield the claims that were taken in ``home``, and the explicit ones that count in its whole project.
 
-        Leave out those under which the agent may work: its own, and those of the agents and runs that have started it.
+        Leave out those under which the agent may work: its own, those of the agents and runs that have started it, and
+        those that it would inherit.
         """
         machine, starters = self._services.claims, self._sessions.actors.starters(agent)
         claims = {claim.key: claim for claim in machine.in_worktree(home.tree())}
         claims |= {claim.key: claim for claim in machine.of_all_machines(home.namespace()) if _is_explicit(claim)}
+        for claim in inheritance.inheritable(self._services, self._sessions, agent, home):
+            claims.pop(claim.key, None)
         for claim in claims.values():
             is_starters = any(agent_names.related(claim.owner, starter) for starter in starters)
             if not (claim.revoked or is_starters or self._sessions.is_held_for(agent, claim)):
