@@ -27,6 +27,8 @@ def test_a_colleagues_claim_does_not_stop_a_pull_of_the_file(team, pull):
     if pull != "--ff-only":
         agent.write("own.py")
         agent.run("git add own.py && git commit -qm own")
+    if "--autostash" in pull:
+        agent.run_script("chmod +x src/a.py")
     agent.run("git fetch -q")
     assert "Stop" not in agent.run(f"git pull -q {pull}").told
     assert (member.repo / "src/a.py").read_text() == "by ana\n"

@@ -14,6 +14,7 @@ from itertools import takewhile
 from synapse_git.base import texts
 from synapse_git.base.repo_paths import covers, from_wire, show
 from synapse_git.history.recording.recorder import Recorder
+from synapse_git.history.storage.records import Entry
 from synapse_git.repo import uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
@@ -65,10 +66,8 @@ def _notice(recorder: Recorder, claims: ClaimChecks, here: Checkout, edit: Forei
         return []
     lines = [f"synapse-git: Stop: you changed {texts.few([*map(show, paths)])}, which somebody else has claimed."]
     lines += claim_wording.describe(held, paths, now)
-    # A claim that was taken in this checkout would refuse the command.
-    is_refused = claims.lines.claimed_here(here, in_tree(paths, here))
     is_complete = len(edit.paths) == edit.paths_total
-    if is_complete and not is_refused and (command := _take_back(recorder, here, paths, edit.agent)):
+    if is_complete and (command := _take_back(recorder, claims, here, paths, edit.agent)):
         lines.append(f"Take it back first:  {command}")
     else:
         lines.append("Do not restore those files or change them further. Tell the user what you have changed there.")
@@ -85,10 +84,23 @@ def _may_have_changes(recorder: Recorder, path: str, agent: str) -> bool:
     return any(owner.may_be(agent) for owner in state.ownership.owners)
 
 
-def _take_back(recorder: Recorder, here: Checkout, paths: Sequence[str], agent: str) -> str:
+def _take_back(recorder: Recorder, claims: ClaimChecks, here: Checkout, paths: Sequence[str], agent: str) -> str:
     """Return a command that takes back one call's changes of ``paths`` and nothing else, or '' if there is none."""
-    if not all(_has_only_last_call(recorder, path, agent) for path in paths):
+    histories = [_split_at_last_call(recorder, path, agent) for path in paths]
+    if not all(of_call for of_call, _ in histories):
         return ""
+    # `before` is None if the file matched HEAD. A claim that was taken in this checkout would refuse Git's command.
+    were_clean = all(of_call[-1].before is None for of_call, _ in histories)
+    if were_clean and not claims.lines.claimed_here(here, in_tree(paths, here)):
+        return _restore(here, paths)
+    # `undo` keeps the changes of others, but it would also take back the agent's earlier calls of this turn.
+    if any(entry.writer.may_be(agent) for _, earlier in histories for entry in earlier):
+        return ""
+    return advice.undo_last_turn(Place(here.root, is_current=False), paths)
+
+
+def _restore(here: Checkout, paths: Sequence[str]) -> str:
+    """Return Git's commands that return ``paths`` to their state in HEAD, or '' if that could lose staged changes."""
     options = ["--porcelain", "-z", "--no-renames", "--untracked-files=all"]
     by_verb = defaultdict[str, list[str]](list)
     for row in uncommitted.ask(here.root, ["status", *options, "--", *uncommitted.specs(paths)]).split(b"\0")[:-1]:
@@ -99,10 +111,13 @@ def _take_back(recorder: Recorder, here: Checkout, paths: Sequence[str], agent: 
     return " && ".join(advice.git_on_files(place, verb, files) for verb, files in by_verb.items())
 
 
-def _has_only_last_call(recorder: Recorder, path: str, agent: str) -> bool:
-    """Return true if the agent made the file's last change, and the file matched HEAD before that tool call."""
+def _split_at_last_call(recorder: Recorder, path: str, agent: str) -> tuple[list[Entry], list[Entry]]:
+    """Return the file's changes by the last tool call, and the earlier ones, both newest first.
+
+    The first list is empty unless the agent made the file's last change.
+    """
     stored = recorder.store.latest_entries_of(recorder.id, path, _MAX_ENTRIES)
-    # The entries come newest first. One that is `late` only adds a copy of an earlier change.
+    # An entry that is `late` only adds a copy of an earlier change.
     entries = [one.entry for one in stored if not one.entry.late]
     of_call = [*takewhile(lambda entry: entry.writer.agents == (agent,) and entry.call == entries[0].call, entries)]
-    return bool(of_call) and of_call[-1].before is None
+    return of_call, entries[len(of_call) :]

@@ -107,25 +107,39 @@ def test_the_printed_command_takes_back_only_the_change_of_claimed_files(box, cl
     assert "held by ana" in agent.write("src/a.py", check=False).refusal
 
 
-@pytest.mark.parametrize("is_own", [True, False])
-def test_no_command_is_printed_for_a_file_with_earlier_changes(box, claim_elsewhere, is_own):
+def test_no_command_is_printed_for_a_file_that_the_agent_has_changed_before(box, claim_elsewhere):
     agent = SimulatedAgent.started(box)
-    if is_own:
-        agent.run_script("echo earlier >>src/a.py")
-        box.done("synapse-git", "release", "--all", agent=agent.name)
-    else:
-        box.write("src/a.py", "by the user\n")
+    agent.run_script("echo earlier >>src/a.py")
+    box.done("synapse-git", "release", "--all", agent=agent.name)
     claim_elsewhere("src/a.py")
     told = agent.run_script("echo mine >>src/a.py").told
     assert "Stop" in told and not take_back_command(told)
 
 
-def test_a_claim_of_this_checkout_still_stops_a_restore(box, repo):
-    box.done("synapse-git", "claim", "src/a.py", "--shared", agent="ana")
+@pytest.mark.parametrize("script", ["echo mine >>src/a.py", "sed -i s/user/agent/ src/a.py"])
+def test_the_printed_command_keeps_the_users_earlier_changes(box, claim_elsewhere, script):
     agent = SimulatedAgent.started(box)
-    told = agent.run_script("echo mine >>src/a.py").told
-    assert "Stop" in told and not take_back_command(told)
-    assert "held by ana" in agent.dry_run("git restore src/a.py").refusal
+    prompt(agent)
+    agent.write("free.py")
+    file = box.write("src/a.py", "by the user\n")
+    claim_elsewhere("src/a.py")
+    command = take_back_command(agent.run_script(script).told)
+    assert "Stop" not in agent.run(command).told
+    assert file.read_text() == "by the user\n" and (box.cwd / "free.py").exists()
+
+
+@pytest.mark.parametrize("is_changed", [False, True])
+def test_a_claim_of_this_checkout_stops_a_restore_but_not_the_printed_command(box, repo, is_changed):
+    holder, agent = SimulatedAgent.started(box), SimulatedAgent.started(box)
+    holder.run("synapse-git claim src/a.py --shared")
+    if is_changed:
+        holder.append("src/a.py")
+    before = (repo / "src/a.py").read_text()
+    prompt(agent)
+    command = take_back_command(agent.run_script("echo mine >>src/a.py").told)
+    assert holder.name in agent.dry_run("git restore src/a.py").refusal
+    assert "Stop" not in agent.run(command).told
+    assert (repo / "src/a.py").read_text() == before
 
 
 def test_a_claim_of_another_checkout_does_not_stop_a_stash(box, claim_elsewhere):
