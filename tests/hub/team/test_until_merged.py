@@ -42,7 +42,7 @@ def test_a_commit_right_after_the_pull_is_not_refused(box, team):
     owner.done("git", "reset", "-q", "--hard")
     script = "git pull -q && echo mine >>src/a.py && git commit -qam mine"
     allowed(owner.run("sh", "-c", script, agent="bob"))
-    until(lambda: "merged" in member.done("synapse-git", "inbox", agent="ana"))
+    until(lambda: "ended with the merge" in member.done("synapse-git", "inbox", agent="ana"))
 
 
 def test_uncommitted_work_is_reported_and_keeps_the_claim(box, team):
