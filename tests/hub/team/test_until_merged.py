@@ -37,6 +37,8 @@ def squash_on_the_forge(box, host):
 
 def test_a_commit_right_after_the_pull_is_not_refused(box, team):
     owner, member = team
+    # The hub's periodic poll tells its hooks that a claim in this project ends with a merge.
+    until_housekeeping_has_run(owner)
     squash_on_the_forge(box, owner)
     refused(owner.commit("src/a.py", "bob"))
     owner.done("git", "reset", "-q", "--hard")
