@@ -12,7 +12,7 @@ from typing import NamedTuple
 from synapse_git.agents.background_waits import GO_ON
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.repo import bases, checkout, commit_logs, git, reflogs, refs, remotes
+from synapse_git.repo import bases, commit_logs, git, reflogs, refs, remotes, team_remotes
 from synapse_git.repo.branch_refs import LOCAL, Ref
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.remotes import RemoteBranch
@@ -31,18 +31,16 @@ class CheckoutBase(NamedTuple):
 def find(here: Checkout) -> CheckoutBase | None:
     """Return the base of the checkout's HEAD, or None before the first commit. Raises: CheckoutError."""
     known, branch, tip = bases.read(here.common_dir), refs.branch(here.git_dir), refs.head(here.git_dir)
-    lines, project = known.mainlines, here.project()
+    lines = known.mainlines
     if not tip or not lines.main:
         return None
     head_ref = LOCAL + branch if branch else reflogs.head_ref(here.common_dir, here.git_dir)
     line = known.of(head_ref, tip).line
+    # In a team, only the team's remote counts. In a fork, the base may track another one.
+    if here.project() and (of_team := team_remotes.names(here, lines)):
+        branch_of_team = RemoteBranch(of_team[0], line.name)
+        return CheckoutBase(lines.refs.get(branch_of_team.ref, line.published), branch_of_team)
     remote = lines.remote_branch(line.published.name)
-    # In a fork, the base may track the fork, while the team's work is merged on another remote.
-    team_urls = set(map(checkout.canonical, project.remotes if project else ()))
-    for name in (remote.remote, *lines.remotes) if remote else lines.remotes:
-        if checkout.canonical(here.settings.get(f"remote.{name}.url", "")) in team_urls:
-            remote = RemoteBranch(name, line.name)
-            return CheckoutBase(lines.refs.get(remote.ref, line.published), remote)
     is_local_base = line.local is not None and line.local.name == head_ref
     return CheckoutBase(lines.target(line, by_pr=is_local_base or remotes.uses_pull_requests(here.settings)), remote)
 

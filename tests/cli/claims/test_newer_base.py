@@ -143,3 +143,16 @@ def test_a_person_learns_how_to_free_a_colleagues_claim(team):
         assert "If a/painter is gone" in refusal
     bob.done("sh", "-c", refusal.partition("(this is logged):")[2])
     bob.done("synapse-git", "claim", "src/a.py")
+
+
+def test_a_woken_agent_is_told_to_merge_and_not_to_fetch(team):
+    ana, bob = team
+    ana.done("synapse-git", "claim", "src/a.py", "--until-merged")
+    as_agent = ("env", "CODEX_SANDBOX=1", "synapse-git", "check", "src/a.py", "--wait")
+    held = bob.run(*as_agent, "1").err
+    assert "still holds it" in held and "git fetch" not in held
+    ana.done("git", "switch", "-qc", "login")
+    push(ana, "src/a.py", "new\n")
+    ana.done("git", "push", "-q", "origin", "HEAD:main")
+    woken = bob.run(*as_agent, "100")
+    assert woken.code == 0 and "first merge that branch" in woken.err and "git fetch" not in woken.err

@@ -40,3 +40,13 @@ def test_the_advice_to_wait_keeps_the_options(place):
     claim = place.synapse("claim", "src", "--json", agent="bob")
     assert claim.json()["until_merged"] and claim.json()["note"] == "new login"
     assert lease_s(claim) == pytest.approx(7200, abs=60)
+
+
+def test_the_advice_to_claim_again_keeps_the_end_and_the_note(place):
+    options = ("--until-merged", "--ttl", "3d", "--note", "Ana's login")
+    place.done("synapse-git", "claim", "src", "-t", "login", *options, agent="ana")
+    place.done("synapse-git", "release", "-t", "login", "--force", "--reason", "gone", agent="bob")
+    advice = place.synapse("inbox", agent="ana").out.partition("claim it again: ")[2].splitlines()[0]
+    claim = place.run("sh", "-c", f"{advice} --json").json()
+    assert claim["until_merged"] and claim["note"] == "Ana's login"
+    assert claim["lease_expires_at"] - claim["now"] == pytest.approx(3 * 86_400, abs=60)
