@@ -350,7 +350,7 @@ class TeamRun:
 
 @pytest.mark.hub
 @pytest.mark.parametrize("seed", range(10 if LONG else 1))
-def test_a_members_saved_claims_stop_commits_and_pushes_through_outages(tmp_path, seed):
+def test_inv_mh_6_claims_stop_commits_and_pushes_through_outages(tmp_path, seed):
     with Box(tmp_path) as box, pair(box, tmp_path, "--edits", ("warn", "lock")[seed % 2]) as (owner, member):
         TeamRun(owner, member, seed).play(3 if LONG else 1)
 

@@ -29,7 +29,7 @@ def is_refused(host, path, agent="ben"):
     return outcome.code != 0 and "SCOPE_CONFLICT" in outcome.err
 
 
-def test_a_known_claim_refuses_while_the_owner_is_away(box, tmp_path):
+def test_inv_mh_5_a_known_claim_refuses_while_the_owner_is_away(box, tmp_path):
     with pair(box, tmp_path, "--edits", "warn") as (a, b):
         claim_and_save(a, b, "src", "--ttl", "3d")
         a.stop_hub()
