@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from synapse_git.repo import ancestry, file_versions, git, mainlines
-from synapse_git.repo.checkout import Checkout, canonical
+from synapse_git.repo import ancestry, file_versions, git, mainlines, team_remotes
+from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.file_versions import FileVersion
+from synapse_git.repo.team_remotes import addresses
 from synapse_hub.guard.transport.hook_call import HookCall
 
 
@@ -29,15 +29,9 @@ def updates(call: HookCall, here: Checkout) -> Iterator[MainlineUpdate]:
         return
     lines = mainlines.read(here.common_dir)
     # The hook gets the remote as it was typed, which may be a name, and then the URL that Git has made of it.
-    target = _addresses(here, call.arguments)
-    urls = {name: _addresses(here, here.remotes(name)) for name in lines.remotes}
-    names = {name for name in urls if name == call.arguments[0] or urls[name] & target}
-    teams_urls = _addresses(here, project.remotes)
-    teams_names = {name for name in urls if urls[name] & teams_urls}
-    # A clone that joined by `synapse.namespace` knows the remote by another URL, such as an ssh alias.
-    if not teams_names and lines.remote_main:
-        teams_names = {lines.remote_main.remote}
-    if not (target & teams_urls or names & teams_names):
+    target = addresses(here, call.arguments)
+    names = {call.arguments[0], *(name for name in lines.remotes if addresses(here, here.remotes(name)) & target)}
+    if names.isdisjoint(team_remotes.names(here, lines)) and target.isdisjoint(addresses(here, project.remotes)):
         return
     tips = []
     for ref in lines.refs.values():
@@ -59,9 +53,3 @@ def not_promoted(here: Checkout, update: MainlineUpdate, changed: Sequence[FileV
         if not all(file.oid for file in files) and (fork := ancestry.merge_base(here.root, update.old, tip)):
             files -= set(file_versions.changed(here.root, fork, tip))
     return sorted(files)
-
-
-def _addresses(here: Checkout, urls: Sequence[str]) -> set[str]:
-    """Normalise URLs for comparison. A directory may be named by a relative path, or through a link."""
-    directories = filter(os.path.isdir, (os.path.join(here.root, url) for url in urls))
-    return set(map(canonical, [*urls, *map(os.path.realpath, directories)]))
