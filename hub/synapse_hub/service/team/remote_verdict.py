@@ -141,14 +141,15 @@ class RemoteVerdict:
             recorded = self._held_before_restart(holder, held)
             for path in held:
                 cached = self._cache.covering(self._question.namespace, self._question.worktree, path, now)
-                if path in recorded or any(claim.owner == holder for claim in cached):
+                # `knows` is false for a claim from before this hub's restart, which may have ended since.
+                if path in recorded or any(claim.owner == holder and self._cache.knows(claim.key) for claim in cached):
                     holders[path] = holder
         return holders
 
     def _held_before_restart(self, holder: str, paths: list[str]) -> set[str]:
         """Return the ``paths`` that ``holder`` had claimed at the owner before this hub restarted.
 
-        The cache lacks those claims until the feed arrives.
+        The cache does not confirm those claims until the feed arrives.
         """
         question, held = self._question, set[str]()
         if question.unclaimed != "allow":
