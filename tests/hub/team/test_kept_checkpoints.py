@@ -4,6 +4,7 @@ import pytest
 
 from tests.hub.team.hosts import NAMESPACE, Host, invite, join, origin, start_team
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.support.releases import RELEASES, Installation
 
 RUN = ("run", "-t", "mailing", "NEWS", "--", "sh", "-c")
 
@@ -108,3 +109,17 @@ def test_a_checkpoint_moves_later_if_the_owner_is_away(hosts):
     assert member.commit("docs/guide.md", "ben").code == 0
     owner.done("synapse-git", "hub", "start")
     assert resumed_at(member) == 500
+
+
+def test_a_checkpoint_moves_to_an_owner_of_the_last_release(box, tmp_path):
+    upstream = origin(box)
+    with Host(tmp_path, "old") as owner, Host(tmp_path, "new") as member:
+        Installation(tmp_path / "program", RELEASES[-1]).activate(owner)
+        owner.clone(upstream)
+        member.clone(upstream)
+        fail_at(member, 500)
+        assert join(member, *start_team(owner)).code == 0
+        assert resumed_at(owner) == 500
+        member.done("synapse-git", "claim", "-t", "mailing", "NEWS", agent="ben")
+        leave(member)
+        assert resumed_at(member) == 500
