@@ -144,7 +144,8 @@ class Play:
             # A hook wakes the holder's hub at each commit.
             if self.has_ended(is_awake=move in ("commit", "delete_file") or self.random.random() < 0.6):
                 return True
-        for self.branch in self.branches:
+        for branch in self.branches:
+            self.branch = branch
             self.push()
             self.merge(self.branch)
         self.fetch()

@@ -242,9 +242,8 @@ class MergeWatch:
             elif watched.report and claim.report not in (None, watched.report):
                 watched.request = self._loop.start(claim_work.send_report(self._services, claim, watched.report))
         # The claim counts until the holder's hub has confirmed its end. That hub may be asleep, so wait only once.
-        while waits and watched.is_merged and time.time() < watched.looked_at + _CATCH_UP_S:
-            if claim.key not in {live.key for live in (*self._own(), *self._of_teams())}:
-                break
+        until = watched.looked_at + _CATCH_UP_S if waits and watched.is_merged else 0.0
+        while time.time() < until and any(live.key == claim.key for live in (*self._own(), *self._of_teams())):
             time.sleep(0.05)
 
 

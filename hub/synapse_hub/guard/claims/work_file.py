@@ -35,8 +35,8 @@ class WorkFile:
         return dict(stored)
 
     def put(self, key: TaskKey, works: dict[str, Work]) -> None:
-        """Save a claim's work, or forget the claim if ``works`` is empty. Raises: NewerFile, OSError."""
-        with self._lock:
+        """Save a claim's work, or forget the claim if ``works`` is empty. A full disk does not stop the proofs."""
+        with self._lock, suppress(NewerFile, OSError):
             before = self._saved.get(key)
             self._note(key, works)
             if before != self._saved.get(key):

@@ -15,6 +15,7 @@ from functools import cache, partial
 from typing import NamedTuple
 
 import msgspec
+from msgspec.structs import replace
 
 from synapse_git.merging import merged_branches
 from synapse_git.repo import (
@@ -96,6 +97,7 @@ class Branches:
         self.diff = cache(partial(file_versions.changed, git.offline(here.common_dir)))
         self.contains = cache(partial(ancestry.contains, here.common_dir, if_missing=False))
         self._lacking = cache(self._find_lacking)
+        self._pushes = cache(partial(reflogs.pushes, here.common_dir))
         self._teams_remotes = team_remotes.names(here, self.lines)
 
     def tip(self, ref: str) -> str:
@@ -119,9 +121,8 @@ class Branches:
         """Return the remote-tracking ref to which a local ref was pushed, or ''."""
         if found := pushed_branches.find(self.known, ref.removeprefix(LOCAL)):
             return found.ref
-        # `git push origin HEAD:other-name` leaves no other trace than a remote branch at the same commit.
-        tip = self.tip(ref)
-        copies = (name for name, copy in self.lines.refs.items() if copy.commit == tip and name.startswith(FETCHED))
+        # `git push origin HEAD:other-name` sets no upstream. Only the reflog of the remote branch shows that push.
+        copies = (FETCHED + name.removeprefix(FETCHED) for name, commit in self._pushes() if commit == self.tip(ref))
         return next((name for name in copies if not self.lines.of_ref(name)), "")
 
     def unmerged(self, ref: str, change: BranchWork, covered: Covered) -> Unmerged | None:
@@ -168,10 +169,10 @@ def note_commit(work: Work, now: Branches, ref: str, commit: str, covered: Cover
     """Track the branch on which the holder has just made ``commit``, if that changes a claimed file."""
     if commit and (files := covered(commit_logs.paths(now.common_dir, commit, ancestors=False))):
         work.branches.setdefault(ref, "")
-        names, parents = now.bases_of(ref, commit), commit_lists.parents(now.common_dir, commit, ancestors=False)
+        change = BranchWork(now.bases_of(ref, commit), f"{commit}^", commit, frozenset(files))
         # A script may commit and merge at once, so that `survey` never sees the commit unmerged.
-        if parents[commit] and any(now.contains(base.commit, commit) for base in now.targets(names, ref)):
-            _remember(work, now, ref, BranchWork(names, parents[commit][0], commit, frozenset(files)), covered)
+        if any(now.contains(base.commit, commit) for base in now.targets(change.bases, ref)):
+            _remember(work, now, ref, change, covered)
 
 
 def survey(work: Work, now: Branches, covered: Covered) -> Survey:
@@ -186,36 +187,30 @@ def survey(work: Work, now: Branches, covered: Covered) -> Survey:
             if tip := now.tip(ref):
                 _follow(work, now, ref, BranchWork(now.bases_of(local, tip), "", tip, frozenset()), covered)
     for ref, change in list(work.changes.items()):
-        work.changes[ref] = msgspec.structs.replace(change, files=frozenset(covered(change.files)))
-        if not work.changes[ref].files or any(
-            _replaces(work, now, other, ref) for other in work.changes.keys() - {ref}
-        ):
+        work.changes[ref] = change = replace(change, files=frozenset(covered(change.files)))
+        if not change.files or any(_replaces(work, now, other, ref) for other in work.changes.keys() - {ref}):
             del work.changes[ref]
-    found = Survey(set(), set(), {ref: now.unmerged(ref, change, covered) for ref, change in work.changes.items()})
-    for ref, change in work.changes.items():
-        found.changed.update(change.files)
-        found.unmerged.update((found.by_ref[ref] or change).files)
-    return found
+    by_ref = {ref: now.unmerged(ref, change, covered) for ref, change in work.changes.items()}
+    unmerged = {file for ref, change in work.changes.items() for file in (by_ref[ref] or change).files}
+    return Survey({file for change in work.changes.values() for file in change.files}, unmerged, by_ref)
 
 
 def _follow(work: Work, now: Branches, ref: str, branch: BranchWork, covered: Covered) -> None:
     """Remember the unmerged work of ``ref``, or forget the work that the branch itself has dropped."""
     unmerged, earlier = now.unmerged(ref, branch, covered), work.changes.get(ref)
     if unmerged and unmerged.files:
-        _remember(
-            work, now, ref, BranchWork(branch.bases, unmerged.fork, branch.tip, frozenset(unmerged.files)), covered
-        )
+        _remember(work, now, ref, replace(branch, fork=unmerged.fork, files=frozenset(unmerged.files)), covered)
     elif unmerged and earlier and not now.contains(unmerged.base.commit, earlier.tip):
         # The branch has nothing left to merge. If the base lacks its earlier work, that was reset or reverted.
         before = now.unmerged(ref, earlier, covered)
-        work.changes[ref] = msgspec.structs.replace(earlier, files=earlier.files - (before or unmerged).files)
+        work.changes[ref] = replace(earlier, files=earlier.files - (before or unmerged).files)
 
 
 def _remember(work: Work, now: Branches, ref: str, change: BranchWork, covered: Covered) -> None:
     """Replace the work of ``ref``, but keep the names of its files that are merged by now."""
     earlier = work.changes.get(ref)
     if earlier and (unmerged := now.unmerged(ref, earlier, covered)):
-        change = msgspec.structs.replace(change, files=change.files | (earlier.files - unmerged.files))
+        change = replace(change, files=change.files | (earlier.files - unmerged.files))
     work.changes[ref] = change
 
 

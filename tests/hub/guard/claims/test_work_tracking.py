@@ -57,6 +57,24 @@ def test_the_report_has_only_pushed_files_under_the_claim(clones):
     assert (holder.report.files, holder.report.has_further_work) == ((changed, ReportedFile("src/b.txt")), True)
 
 
+def test_a_push_under_another_name_is_reported(clones):
+    _, holder, _ = clones
+    holder.change(10)
+    holder.sh("git push -q origin HEAD:for-review")
+    holder.look()
+    assert holder.report.is_whole
+
+
+def test_a_colleagues_branch_at_the_same_commit_is_not_the_pushed_branch(clones):
+    forge, holder, _ = clones
+    holder.change(10)
+    holder.look()
+    forge.sh("git fetch -q ../holder work:theirs")
+    holder.sh(FETCH)
+    holder.look()
+    assert not holder.report.files
+
+
 def test_a_name_that_is_not_utf_8_is_tracked(clones):
     forge, holder, _ = clones
     blob = holder.sh("git rev-parse HEAD:other.txt").strip()
