@@ -49,6 +49,20 @@ def test_inv_mh_5_a_known_claim_refuses_while_the_owner_is_away(box, tmp_path):
         assert b.commit("src/b.py", "ben").code == 0
 
 
+def test_a_landing_is_refused_only_for_a_known_claim(team):
+    a, b = team
+    for branch, path in (("free", "docs/free.md"), ("held", "src/a.py")):
+        b.done("git", "switch", "-qc", branch, "main")
+        assert b.commit(path, "").code == 0
+    b.done("git", "switch", "-q", "main")
+    claim_and_save(a, b, "src")
+    a.stop_hub()
+    refused = b.synapse("land", "held")
+    assert refused.code == 1 and "a/ana" in refused.text and "as last heard" in refused.text, refused.text
+    landed = b.synapse("land", "free")
+    assert landed.code == 0 and "were not checked" in landed.text, landed.text
+
+
 def test_a_clean_stop_saves_the_members_own_shared_claim(team):
     """The holder may go on, but only with the warning: a saved claim allows nothing."""
     a, b = team

@@ -6,8 +6,7 @@ from tests.support.waiting import until
 def test_data_that_only_the_owner_has_is_reported_as_unknown_not_empty(team):
     owner, member = team
     owner.done("synapse-git", "claim", "docs", "-t", "words", agent="ana")
-    owner.done("synapse-git", "checkpoint", "--data", "drafted", agent="ana")
-    until(lambda: "drafted" in member.synapse("status", "words").out)
+    until(lambda: "a/ana" in member.synapse("status", "words").out)
     member.done("synapse-git", "claim", "src", "-t", "login", agent="ben")
     member.done("synapse-git", "checkpoint", "--data", "halfway", agent="ben")
     owner.stop_hub()
@@ -16,7 +15,7 @@ def test_data_that_only_the_owner_has_is_reported_as_unknown_not_empty(team):
     for words in (("checkpoint", "--show"), ("heartbeat",), ("status", "unheard-of")):
         assert member.synapse(*words, "--json", agent="ben").json()["reason"] == "OWNER_UNREACHABLE", words
     assert "unknown: a cannot be reached" in member.done("synapse-git", "status", "login")
-    assert "drafted" in member.done("synapse-git", "status", "words")
+    assert "a/ana" in member.done("synapse-git", "status", "words")
 
     owner.done("synapse-git", "hub", "start")
     until(lambda: "halfway" in member.synapse("checkpoint", "--show", agent="ben").out)

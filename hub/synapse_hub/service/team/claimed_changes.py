@@ -14,7 +14,6 @@ from synapse_git.repo.file_versions import FileVersion
 from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.core.claim import Claim, comparable
 from synapse_hub.core.refusals import BlockingClaim
-from synapse_hub.service.team.owner_sync import catch_up as catch_up
 
 
 def blocking(claims: Iterable[Claim], files: Sequence[FileVersion]) -> list[BlockingClaim]:

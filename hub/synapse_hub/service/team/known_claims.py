@@ -11,6 +11,7 @@ Spec: INV-MH-5
 from __future__ import annotations
 
 import msgspec
+from msgspec.structs import replace
 
 from synapse_hub.peers.feed_lines import Claimed
 from synapse_hub.peers.lease_cache import CachedClaim, ClockReading, shifted
@@ -71,6 +72,9 @@ class KnownClaims:
 
 
 def _by_wall_clock(claims: list[CachedClaim], heard_at: ClockReading) -> _Heard:
-    ahead_s = heard_at.wall - heard_at.lease
-    lines = [Claimed(cached.host, shifted(cached.claim, ahead_s)) for cached in claims if cached.claim]
+    lines = []
+    for cached in claims:
+        if cached.claim:
+            claim = shifted(cached.claim, heard_at.wall - heard_at.lease)
+            lines.append(Claimed(cached.host, replace(claim, checkpoint=None)))
     return _Heard(heard_at.wall, lines)
