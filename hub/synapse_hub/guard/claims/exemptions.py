@@ -8,6 +8,7 @@ run has claimed.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from enum import Enum, auto
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
@@ -15,6 +16,19 @@ from synapse_git.repo.spelling import Spelling
 from synapse_hub.guard.claims.line_claims import LineClaims
 from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
 from synapse_hub.service.services import Services
+
+
+class _Committer(Enum):
+    """The cases in which the author of a commit may pass somebody's claim."""
+
+    # The user commits from a terminal, and `ownAgents` lets them include the files of their own agents.
+    USER = auto()
+    # The same, but from an editor that also hosts agents which use our MCP server. It may be one of those agents.
+    USER_OR_MCP_AGENT = auto()
+    # Git runs under a program that hosts agents which use our MCP server. Only their own claims are passed.
+    MCP_AGENT = auto()
+    # An agent with hooks, through which the user can be asked about the user's own claims.
+    AGENT_THAT_CAN_ASK = auto()
 
 
 class SessionExemptions:
@@ -35,29 +49,35 @@ class SessionExemptions:
 
         If the user's claims are exempted for an agent, the caller asks the user for approval instead.
         """
-        author = change.author
-        # `has_agents` is true for the user for whom this machine's agents work. `is_session` below is true for the
-        # names that we generate for those agents, such as `claude-1`.
-        outranks_sessions = author.has_agents and change.policy.own_agents == "allow"
-        can_ask = not author.person and self._sessions.has_hooks(author.name)
-
-        def yields_to_mcp_agent(holder: str) -> bool:
-            if holder in author.mcp_agents:
-                return True
-            # Git runs under a program, such as an editor, that also hosts agents which use our MCP server. If none of
-            # those agents holds a claim, assume that the user is committing from the editor.
-            is_by_agent = any(map(self._claims.owned, author.mcp_agents))
-            if is_by_agent and not self._sessions.lets_others_build_on(holder):
-                return False
-            return outranks_sessions and agent_names.is_session(holder) and not agent_names.is_mcp_agent(holder)
-
-        if author.mcp_agents and not can_ask:
-            return yields_to_mcp_agent
-        if outranks_sessions:
-            return agent_names.is_session
-        if can_ask and not change.overriding and self._persons.held_paths(change.here, paths):
-            return self._persons.is_person
+        mcp_agents = change.author.mcp_agents
+        match self._committer(change):
+            case _Committer.USER:
+                # A session's name is one that we generate for this machine's agents, such as `claude-1`.
+                return agent_names.is_session
+            case _Committer.USER_OR_MCP_AGENT:
+                return lambda holder: holder in mcp_agents or self._yields_to_editor(holder, mcp_agents)
+            case _Committer.MCP_AGENT:
+                return lambda holder: holder in mcp_agents
+            case _Committer.AGENT_THAT_CAN_ASK if self._persons.held_paths(change.here, paths):
+                return self._persons.is_person
         return None
+
+    def _committer(self, change: ProposedChange) -> _Committer | None:
+        author = change.author
+        if not author.person and self._sessions.has_hooks(author.name):
+            # An agent that overrides the guard has given its reason, so the user is not asked.
+            return None if change.overriding else _Committer.AGENT_THAT_CAN_ASK
+        if author.is_user and change.policy.own_agents == "allow":
+            return _Committer.USER_OR_MCP_AGENT if author.mcp_agents else _Committer.USER
+        return _Committer.MCP_AGENT if author.mcp_agents else None
+
+    def _yields_to_editor(self, holder: str, mcp_agents: frozenset[str]) -> bool:
+        """Return true if a commit from the editor that hosts ``mcp_agents`` may include the files of ``holder``."""
+        # If none of the editor's agents holds a claim, assume that the user is committing.
+        is_by_agent = any(map(self._claims.owned, mcp_agents))
+        if is_by_agent and not self._sessions.lets_others_build_on(holder):
+            return False
+        return agent_names.is_session(holder) and not agent_names.is_mcp_agent(holder)
 
     def remarks(self, change: ProposedChange, outranked: Mapping[str, Sequence[str]]) -> Iterator[str]:
         """Yield messages that tell the user which agents' claimed files the change includes.

@@ -19,7 +19,7 @@ class Author(NamedTuple):
     Attributes:
         person: the author is a human.
         session: a digest of the secret that proves which session the author belongs to, or ''.
-        has_agents: the author is the user for whom this machine's agents work. A human who has set a name with
+        is_user: the author is the user for whom this machine's agents work. A human who has set a name with
             ``SYNAPSE_AGENT`` in this shell counts as somebody else.
         picks_writers: Git was started by `synapse-git commit`, which has been told whose work to commit.
         mcp_agents: the agents whose MCP servers were started by a program that is also an ancestor of this Git process.
@@ -28,7 +28,7 @@ class Author(NamedTuple):
     name: str
     person: bool
     session: str = ""
-    has_agents: bool = False
+    is_user: bool = False
     picks_writers: bool = False
     mcp_agents: frozenset[str] = frozenset()
 
@@ -44,7 +44,7 @@ def of_git_hook(call: HookCall, here: Checkout, state_env: Mapping[str, str]) ->
     name = agent_names.who(None, env, here.outer.git_dir, call.pid)
     secret = dict(agent_names.session_header(env)).get("Synapse-Session", "")
     person = not agent_names.by_agent(env, call.pid)
-    has_agents = person and not env.get("SYNAPSE_AGENT")
+    is_user = person and not env.get("SYNAPSE_AGENT")
     picks_writers = os.path.basename(env.get("GIT_INDEX_FILE", "")).startswith(PRIVATE_INDEX)
     mcp_agents = frozenset[str]() if env.get("SYNAPSE_AGENT") else mcp_servers.agents_above(env, call.pid)
-    return Author(name, person, digest(secret) if secret else "", has_agents, picks_writers, mcp_agents)
+    return Author(name, person, digest(secret) if secret else "", is_user, picks_writers, mcp_agents)

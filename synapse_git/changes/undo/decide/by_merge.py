@@ -16,25 +16,24 @@ from synapse_git.changes.turns.footprints import Footprint
 from synapse_git.changes.uncommitted.checkout_work import Blob
 from synapse_git.changes.undo.choose.turn_choice import LATER
 from synapse_git.changes.undo.model import hunks
-from synapse_git.changes.undo.model.parts import FilePart
+from synapse_git.changes.undo.model.parts import FilePart, Timeline
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Writers
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 
 
-def reverted(tree: WorkingTree, part: FilePart, turns: Writers) -> Blob | None:
+def reverted(tree: WorkingTree, part: FilePart, timeline: Timeline, turns: Writers) -> Blob | None:
     """Return the file's latest version with the writes of ``turns`` reverted, or None if a merge cannot tell.
 
     Raises: CheckoutError.
     """
-    # `timeline` has the file's version before the turns, and all writes since. A write has no `result` if its content
-    # was not kept.
-    if part.timeline is None or not all(write.result for write in part.timeline.writes):
+    # A write has no `result` if its content was not kept.
+    if not all(write.result for write in timeline.writes):
         return None
     # Collect the versions before and after each run of consecutive writes by the chosen turns.
     patches = []
-    version, writes = part.timeline
+    version, writes = timeline
     for is_chosen, group in groupby(writes, lambda write: write.writer in turns):
         run = list(group)
         last = run[-1].result or MISSING
@@ -53,13 +52,12 @@ def reverted(tree: WorkingTree, part: FilePart, turns: Writers) -> Blob | None:
     return version
 
 
-def lines_of(part: FilePart, merged: Blob, turns: Writers) -> list[Line]:
+def lines_of(part: FilePart, timeline: Timeline, merged: Blob, turns: Writers) -> list[Line]:
     """Return the file's lines with their owners, as if ``turns`` had changed ``merged`` into the current version.
 
     Any other line that the file lacked before the turns gets the placeholder owner `LATER`.
     """
-    first = part.timeline.first if part.timeline else MISSING
-    earlier_texts = set(line_matching.split(first.content or b""))
+    earlier_texts = set(line_matching.split(timeline.first.content or b""))
     lines = []
     for line in hunks.by_diff(merged.content or b"", part.now.content or b"", turns):
         if line_owners.is_changed(line) or line.text in earlier_texts:

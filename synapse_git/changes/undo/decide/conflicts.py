@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from synapse_git.changes.uncommitted.checkout_work import names_of
 from synapse_git.changes.undo.choose.choice import Choice
-from synapse_git.changes.undo.model.parts import FilePart
+from synapse_git.changes.undo.model.parts import CommittedTurns, FilePart
 from synapse_git.changes.undo.model.steps import ONE_PIECE
 from synapse_git.changes.undo.request import KeptChange
 from synapse_git.history.lines import line_owners
@@ -21,7 +21,7 @@ def in_one_piece(choice: Choice, part: FilePart) -> KeptChange:
     if not part.now.mode:
         return _built_on(choice, part, part.others, "the file was deleted since")
     conflict = _built_on(choice, part, part.others, "the file was changed since")
-    if part.is_filtered and not part.may_be_committed:
+    if part.is_filtered and not isinstance(part.changes, CommittedTurns):
         return KeptChange(part.path, "filtered", conflict.writers, detail=ONE_PIECE)
     return conflict
 

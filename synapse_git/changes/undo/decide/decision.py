@@ -1,4 +1,4 @@
-"""Decide what one file becomes in an undo. Start at `decide`, which has three cases.
+"""Decide what one file becomes in an undo. Start at `decide`.
 
 A `FilePart` has the facts about the file and the "chosen" changes, which are those to undo. Each of its lines has
 "owners", who added or removed the line. The function ``strip`` removes the chosen changes' owners from a set of owners.
@@ -8,9 +8,9 @@ For an undo of turns (an agent's work on one prompt each), the owners come from 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
-from functools import cache
+from functools import cache, partial
 from typing import NamedTuple
 
 from synapse_git.changes.separability.cuts import Cut, Paths
@@ -23,7 +23,14 @@ from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.turn_choice import LATER
 from synapse_git.changes.undo.decide import by_merge, conflicts
 from synapse_git.changes.undo.model import hunks
-from synapse_git.changes.undo.model.parts import EarlierVersion, FilePart
+from synapse_git.changes.undo.model.parts import (
+    CommittedTurns,
+    EarlierVersion,
+    FilePart,
+    Timeline,
+    UncommittedTurns,
+    WritersChanges,
+)
 from synapse_git.changes.undo.model.steps import TimeSpan, UndoStep
 from synapse_git.changes.undo.request import KeptChange
 from synapse_git.history.lines import line_matching, line_owners
@@ -52,50 +59,77 @@ class Decision(NamedTuple):
 
 def decide(work: Work, choice: Choice, part: FilePart) -> Decision:
     """Decide what the file of ``part`` becomes. Raises: CheckoutError."""
-    # A later rename conflicts with the undo of an earlier one. But if committed turns created the file, it has no
-    # earlier name to go back to.
-    needs_no_name = part.is_created and part.may_be_committed
+    # The chosen changes renamed a.py to b.py, and somebody then renamed b.py to c.py. Neither name is right. But if
+    # committed turns created the file, there is no a.py to go back to.
+    needs_no_name = isinstance(part.changes, CommittedTurns) and part.changes.timeline.creates_file
     if part.later_renamers and not needs_no_name:
         return Decision(part, conflicts=[conflicts.renamed_again(choice, part)])
-    if not part.has_changes:
+    if part.changes is None:
         return _stay(part)
-
-    # 1. The file has no later changes. Restore its earlier version, byte for byte.
+    # Nobody has changed the file since. Restore its earlier version, byte for byte.
     if part.earlier and not part.others:
         return _go_back(work, part, part.earlier, choice.strip)
 
-    # 2. Take the chosen changes out, and keep the later ones. `check.dependent_changes` checks the result afterwards.
-    merged = by_merge.reverted(work.tree, part, choice.writers) if part.may_be_committed else None
-    if merged == part.now and part.paths.result == part.path:
-        # A later commit has already reverted the chosen changes.
-        return _stay(part)
-    if part.lines is not None and part.now.mode and merged != MISSING:
-        lines, shared = part.lines, part.shared
-        if merged and merged.content != hunks.remainder(lines, choice.strip).content:
-            # When a replay goes through commits, it has to guess among equal lines. So a clean merge overrules it.
-            lines, shared = by_merge.lines_of(part, merged, choice.writers), None
-        if part.is_created and _leaves_a_fragment(work, choice, part, lines):
-            return Decision(part, conflicts=[conflicts.in_new_file(choice, part)])
-        return _take_out_but_imports(work, part, lines, choice.strip)._replace(shared=shared)
-    if merged and (merged.mode or part.now.mode):
-        # Either the chosen or the later changes affect only the file's name or mode, so no lines have to be separated.
-        return Decision(part, _step(work, part, merged, None, None, raw=True))
-
-    # 3. The file is binary, filtered or deleted, and others have changed it too.
+    # Take the chosen changes out, and keep the later ones. `check.dependent_changes` checks the result afterwards.
+    lines = part.lines if part.now.mode else None
+    match part.changes:
+        case CommittedTurns(timeline):
+            return _without_committed_turns(work, choice, part, lines, timeline)
+        case UncommittedTurns(timeline) if lines is not None:
+            return _without_uncommitted_turns(work, choice, part, lines, timeline)
+        case WritersChanges(recorded) if lines is not None:
+            return _keeping_imports(work, choice, part, lines, partial(_take_out_recorded, recorded=recorded))
+    # The file is binary, filtered or deleted, and others have changed it too.
     return Decision(part, conflicts=[conflicts.in_one_piece(choice, part)])
 
 
-def _leaves_a_fragment(work: Work, choice: Choice, part: FilePart, lines: Sequence[Line]) -> bool:
-    """Return true if undoing the turns that created this file would leave later changes that need the rest of it."""
-    if _picks_single_lines(choice, part):
-        # The rest of the file stays, and is checked for dependencies.
-        return False
-    if part.may_be_committed:
-        return bool(hunks.remainder(lines, choice.strip).content)
+def _without_uncommitted_turns(
+    work: Work, choice: Choice, part: FilePart, lines: Sequence[Line], timeline: Timeline
+) -> Decision:
+    """Take the turns' lines out of a text file."""
+    takes_out_creation = timeline.creates_file and not _picks_single_lines(choice, part)
+    if takes_out_creation and _is_new_file_needed(work, choice, part):
+        return Decision(part, conflicts=[conflicts.in_new_file(choice, part)])
+    # The turn added `import os`. Another agent needed it too, and committed it with its own work. So it stays.
+    if part.in_head and part.in_head.content:
+        lines = shared_imports.keep_committed(lines, choice.strip, part.in_head.content, frozenset({LATER}))
+    take_out = partial(_take_out_replayed, timeline=timeline, sound_head=part.in_head)
+    return _keeping_imports(work, choice, part, lines, take_out)._replace(shared=part.shared)
+
+
+def _without_committed_turns(
+    work: Work, choice: Choice, part: FilePart, lines: Sequence[Line] | None, timeline: Timeline
+) -> Decision:
+    """Revert the turns, as ``git revert`` would if that merges cleanly, and otherwise line by line."""
+    merged = by_merge.reverted(work.tree, part, timeline, choice.writers)
+    if merged == part.now and part.paths.result == part.path:
+        # A later commit has already reverted the turns.
+        return _stay(part)
+    if lines is None or merged == MISSING:
+        if merged and (merged.mode or part.now.mode):
+            # The turn replaced logo.png, and somebody then only renamed it. No lines have to be separated.
+            return Decision(part, _step(work, part, merged, None, None, raw=True))
+        return Decision(part, conflicts=[conflicts.in_one_piece(choice, part)])
+    shared = part.shared
+    if merged and merged.content != hunks.remainder(lines, choice.strip).content:
+        # The turn added `return None`, and a pull brought another one. The replay has to guess which is whose, so a
+        # clean merge overrules it.
+        lines, shared = by_merge.lines_of(part, timeline, merged, choice.writers), None
+    # The turn created `def total():` with its body, and a later commit added a line to that body. One line would stay.
+    takes_out_creation = timeline.creates_file and not _picks_single_lines(choice, part)
+    if takes_out_creation and hunks.remainder(lines, choice.strip).content:
+        return Decision(part, conflicts=[conflicts.in_new_file(choice, part)])
+    take_out = partial(_take_out_replayed, timeline=timeline, sound_head=None)
+    return _keeping_imports(work, choice, part, lines, take_out)._replace(shared=shared)
+
+
+def _is_new_file_needed(work: Work, choice: Choice, part: FilePart) -> bool:
+    """Return true if later uncommitted changes need the file that the turns created."""
     file = work.file(part.path)
     if file and file.origin:
-        # The file is a renamed version of a deleted file.
+        # The turn ran `mv a.py b.py`, so b.py is new, but holds the only copy of the others' changes to a.py.
         return True
+    # Turn 1 created cart.py, and turn 2 of the same agent added a method. Alone, that method is a fragment.
     agent_wrote_again = choice.turns is not None and choice.turns.agent in choice.turns.names_of(part.others)
     return agent_wrote_again and part.in_head == MISSING and not choice.request.force
 
@@ -123,45 +157,63 @@ def _go_back(work: Work, part: FilePart, earlier: EarlierVersion, strip: OwnerFi
     return Decision(part, step, cut, earlier.span)
 
 
-def _take_out_but_imports(work: Work, part: FilePart, lines: Sequence[Line], strip: OwnerFilter) -> Decision:
-    """Like `_take_out`, but keep an import that other changes need, or that another writer's commit has included."""
-    head = part.in_head.content if part.in_head else None
-    # `part.recorded` is set if the lines come from the recorded owners, and not from a replay.
-    if head and not (part.may_be_committed or part.recorded):
-        lines = shared_imports.keep_committed(lines, strip, head, frozenset({LATER}))
-    shared = shared_imports.share(part.path, lines, strip, cache(work.other_files), is_undo=True)
-    decision = _take_out(work, part, shared.lines, strip)
+def _keeping_imports(
+    work: Work, choice: Choice, part: FilePart, lines: Sequence[Line], take_out: Callable[..., Decision]
+) -> Decision:
+    """Call ``take_out``, but keep an import that other changes need.
+
+    Say the chosen changes added `import os` and `os.remove(path)`, and somebody else then added `os.getcwd()`. Only
+    `os.remove(path)` goes.
+    """
+    shared = shared_imports.share(part.path, lines, choice.strip, cache(work.other_files), is_undo=True)
+    decision = take_out(work, part, shared.lines, choice.strip)
     if decision.step:
         return decision._replace(step=decision.step._replace(kept_imports=tuple(shared.taken)))
-    # If a needed import is all there is to undo, draft its removal anyway. The dependency check then reports who needs
-    # it.
-    return _take_out(work, part, lines, strip) if shared.taken else decision
+    # If `import os` is all there is to undo, draft its removal anyway. The dependency check then reports who needs it.
+    return take_out(work, part, lines, choice.strip) if shared.taken else decision
 
 
-def _take_out(work: Work, part: FilePart, lines: Sequence[Line], strip: OwnerFilter) -> Decision:
-    """Return the decision to take the chosen changes out of ``lines``, and to keep all other changes."""
+def _take_out_recorded(
+    work: Work, part: FilePart, lines: Sequence[Line], strip: OwnerFilter, *, recorded: Owned
+) -> Decision:
+    """Take a writer's changes out of ``lines``, and keep the record of who owns the other changes."""
     by_lines = hunks.remainder(lines, strip)
-    # HEAD's version is known to be consistent, unless it may itself be built on the chosen changes.
-    sound_head = None if part.may_be_committed else part.in_head
+    by_version = _by_outdated_version(work, part, by_lines)
+    if by_version and line_owners.owners(by_version.lines) != line_owners.owners(by_lines.lines):
+        by_version = None
+    rest = by_version or by_lines
+    owned = Owned(rest.lines, strip(recorded.whole))
+    if owned == recorded:
+        return _stay(part)
+    # A target of None stands for HEAD's version, which is right if no owner is left.
+    target = Blob(part.mode, rest.content) if owned.owners else None
+    step = _step(work, part, target, lines, _as_recorded(part, owned), raw=False)
+    cut = replace(_cut(part, step, by_lines, strip), is_earlier=by_version is not None)
+    return Decision(part, step, cut, conflicts=part.obstacles)
+
+
+def _take_out_replayed(
+    work: Work,
+    part: FilePart,
+    lines: Sequence[Line],
+    strip: OwnerFilter,
+    *,
+    timeline: Timeline,
+    sound_head: Blob | None,
+) -> Decision:
+    """Take the turns' changes out of ``lines``. ``sound_head`` is HEAD's version, if it does not depend on them."""
+    by_lines = hunks.remainder(lines, strip)
     is_head = Blob(part.mode, by_lines.content) == sound_head
     by_version = None if is_head else _by_outdated_version(work, part, by_lines)
-    rest = by_version or by_lines
-    target = Blob(part.mode, rest.content)
-    if (part.is_created or part.is_creation_undone) and not rest.content:
+    target = Blob(part.mode, (by_version or by_lines).content)
+    if (timeline.creates_file or part.is_creation_undone) and not target.content:
         target = MISSING
-    if part.recorded:
-        owned = Owned(rest.lines, strip(part.recorded.whole))
-        if owned == part.recorded:
-            return _stay(part)
-        # A target of None stands for HEAD's version, which is right if no owner is left.
-        step = _step(work, part, target if owned.owners else None, lines, _as_recorded(part, owned), raw=False)
-    else:
-        step = _step(work, part, target, lines, None, raw=True)
+    step = _step(work, part, target, lines, None, raw=True)
     has_existed = by_version is not None or target == sound_head
     cut = replace(_cut(part, step, by_lines, strip), is_earlier=has_existed)
-    if step.raw and target == part.now and step.path == part.path:
-        # The undo would change nothing. Keep the cut, so that the dependency check can report who has overwritten the
-        # chosen changes.
+    if target == part.now and step.path == part.path:
+        # The turn wrote `limit = 2`, and somebody has made it `limit = 3`. Nothing changes, but the cut lets the
+        # dependency check report who has overwritten the line.
         return _stay(part)._replace(cut=cut)
     return Decision(part, step, cut, conflicts=part.obstacles)
 
@@ -178,19 +230,17 @@ def _stay(part: FilePart) -> Decision:
 def _by_outdated_version(work: Work, part: FilePart, by_lines: Remainder) -> Remainder | None:
     """Return the version before the chosen changes, without the older changes that were undone since.
 
-    ``by_lines`` is the result according to the line owners. If lines are repeated, the owners do not always show which
-    copies stay, and where. The earlier version does show that. It is used only if ``by_lines`` differs from it in
-    nothing but the order of lines and extra copies of lines. Otherwise the result is None.
+    Say turns 1 and 2 each added a function that ends in `return None`, and turn 1 was undone. The line owners, which
+    give ``by_lines``, do not show which `return None` stays, and where. The version before turn 2 does show that. It
+    is used only if ``by_lines`` differs from it in nothing but the order of lines and extra copies of lines. Otherwise
+    the result is None.
     """
-    # `outdated` is set if the file has no later change, but its earlier version has changes that were undone since.
     if part.outdated is None:
         return None
     lines, undone = part.outdated
     rest = separation.without(lines, lambda owners: owners - undone)
     code, expected = _count_code_lines(rest.content), _count_code_lines(by_lines.content)
     if code.keys() != expected.keys() or not code <= expected:
-        return None
-    if part.recorded and line_owners.owners(rest.lines) != line_owners.owners(by_lines.lines):
         return None
     paths = Paths(part.paths.base, part.paths.result, part.paths.result)
     dependencies = divide(work, [Cut(paths, rest.selection, rest.content, lambda owners: bool(owners - undone))])
@@ -219,11 +269,12 @@ def _step(
     worktree has, and not in the form that Git stores.
     """
     path = part.path if target == MISSING else part.paths.result
-    if part.recorded:
+    if isinstance(part.changes, WritersChanges):
         # Use the recorded lines rather than ``lines``. For a deleted file they are None.
-        lines = part.recorded.lines
+        lines = part.changes.recorded.lines
     state = work.store.file(work.worktree, path)
-    return UndoStep(path, state, target, raw=raw, lines=lines, owned=owned, is_committed=part.may_be_committed)
+    is_committed = isinstance(part.changes, CommittedTurns)
+    return UndoStep(path, state, target, raw=raw, lines=lines, owned=owned, is_committed=is_committed)
 
 
 def _cut(part: FilePart, step: UndoStep, rest: Remainder, strip: OwnerFilter) -> Cut:

@@ -26,7 +26,14 @@ from synapse_git.changes.undo.follow.lineages import Lineage
 from synapse_git.changes.undo.follow.turn_writes import TurnWrites
 from synapse_git.changes.undo.follow.uncommitted import Uncommitted
 from synapse_git.changes.undo.model import added_layout
-from synapse_git.changes.undo.model.parts import EarlierVersion, FilePart, Outdated, Timeline
+from synapse_git.changes.undo.model.parts import (
+    CommittedTurns,
+    EarlierVersion,
+    FilePart,
+    Outdated,
+    Timeline,
+    UncommittedTurns,
+)
 from synapse_git.changes.undo.model.steps import TimeSpan, present_version
 from synapse_git.changes.undo.request import KeptChange, LineRange
 from synapse_git.history.lines import line_matching, line_owners, line_refactorings
@@ -95,7 +102,6 @@ class TurnFile:
         part = replace(
             part,
             left=self._committed_rest(),
-            may_be_committed=self._may_be_committed,
             is_from_git=self._is_from_git(),
             is_guessed=any(map(_is_guessed, self._chosen_entries)),
             may_hold_a_save=self._may_hold_a_save(),
@@ -108,8 +114,7 @@ class TurnFile:
             return part
         # A closing step at the current version makes `without_gaps` add any unrecorded change since the last entry.
         gapless = self._versions.without_gaps([*changes, FileStep(self._now, self._now)])[:-1]
-        part = self._with_versions(part, gapless)
-        return self._with_owners(part, part.timeline) if part.timeline else part
+        return self._with_versions(part, gapless)
 
     def _may_hold_a_save(self) -> bool:
         """Return true if the undo may take out content that the user saved while a command of these turns ran."""
@@ -119,7 +124,7 @@ class TurnFile:
         return any(_is_guessed(entry) and not _only_discards(entry) for entry in self._chosen_entries)
 
     def _with_versions(self, part: FilePart, changes: Sequence[FileStep]) -> FilePart:
-        """Add to ``part`` the version before ``changes``, the writes since, and the replayed lines."""
+        """Add to ``part`` the version before ``changes``, the writes since, and the replayed lines with owners."""
         request, head = self._choice.request, self._uncommitted.head
         first, now = self._versions.load(changes[0].before), self._versions.load(self._now)
         if first is None or now is None:
@@ -135,18 +140,19 @@ class TurnFile:
             return part
         span = TimeSpan.before(changes[0].stored.entry) if changes[0].stored else None
         lines = None if self._is_filtered else file_versions.replayed(first, amended.writes)
-        return replace(
+        timeline = Timeline(first, amended.writes)
+        part = replace(
             part,
-            has_changes=True,
+            changes=CommittedTurns(timeline) if self._may_be_committed else UncommittedTurns(timeline),
             paths=part.paths if first.mode else part.paths._replace(base=""),
             now=now,
             in_head=self._versions.load(head),
             earlier=EarlierVersion(first, span, owned=self._earlier_owners()),
-            timeline=Timeline(first, amended.writes),
             lines=lines,
             taken_along=amended.by_hooks | amended.corrections | self._brought_back(),
             corrections=self._ranges_of(amended.corrections, lines or ()),
         )
+        return self._with_owners(part, timeline)
 
     def _with_owners(self, part: FilePart, timeline: Timeline) -> FilePart:
         """Add to ``part`` who else still has changes in the file, and who owns each line."""

@@ -22,7 +22,7 @@ from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.follow import last_writes
 from synapse_git.changes.undo.follow.writer_versions import WriterVersions
 from synapse_git.changes.undo.model import hunks
-from synapse_git.changes.undo.model.parts import EarlierVersion, FilePart
+from synapse_git.changes.undo.model.parts import EarlierVersion, FilePart, WritersChanges
 from synapse_git.changes.undo.model.steps import ONE_PIECE, UndoStep, present_version
 from synapse_git.changes.undo.request import KeptChange
 from synapse_git.history.lines import line_owners
@@ -54,7 +54,8 @@ def find(work: Work, versions: FileVersions, choice: Choice) -> list[FilePart]:
         if path not in files:
             # The file equals HEAD's version, because the writer has moved or discarded the user's changes in it.
             source = path if present_version(work, path).mode else ""
-            parts.append(FilePart(path, Paths(source, path, source), has_changes=True, earlier=earlier_versions[path]))
+            paths, changes = Paths(source, path, source), WritersChanges(Owned(None))
+            parts.append(FilePart(path, paths, changes=changes, earlier=earlier_versions[path]))
             continue
         file = files[path]
         part = _begin_part(choice, file)
@@ -84,7 +85,6 @@ def _begin_part(choice: Choice, file: FileWork) -> FilePart:
         file.path,
         file_cuts.paths_of(file)._replace(result=file.path),
         now=Blob(file.mode, file.content),
-        recorded=file.owned,
         left=left,
         is_guessed=is_guessed,
         may_hold_a_save=is_guessed and bool(file.mode),
@@ -102,7 +102,7 @@ def _with_earlier(work: Work, part: FilePart, file: FileWork, earlier: EarlierVe
     is_from_git = earlier.target is None and (bool(file.base) or _others_wrote(work, file, strip))
     return replace(
         part,
-        has_changes=True,
+        changes=WritersChanges(file.owned),
         earlier=earlier,
         lines=file_cuts.lines_of(work, file),
         left=left,
@@ -118,7 +118,7 @@ def _by_owners(work: Work, part: FilePart, file: FileWork, strip: OwnerFilter, *
         return part
     # The file is a second copy of a renamed file.
     if file.origin and not is_renamed:
-        return replace(part, has_changes=True, others=others)
+        return replace(part, changes=WritersChanges(file.owned), others=others)
     if GITLINK in (file.mode, file.base and file.base.mode):
         return replace(part, left=[*part.left, KeptChange(file.path, "submodule")])
     if not others and not is_renamed:
@@ -132,7 +132,7 @@ def _by_owners(work: Work, part: FilePart, file: FileWork, strip: OwnerFilter, *
     has_set_mode = file.owned.whole and not strip(file.owned.whole)
     return replace(
         part,
-        has_changes=True,
+        changes=WritersChanges(file.owned),
         others=others,
         lines=file.divisible_lines,
         mode=file.earlier_mode if has_set_mode else file.mode,
@@ -152,7 +152,7 @@ def _in_one_piece(part: FilePart, file: FileWork, strip: OwnerFilter) -> FilePar
     if all(strip(frozenset({owner})) for owner in owners):
         relabel = UndoStep(file.path, file.state, part.now, owned=Owned(None, strip(owners)))
         return replace(part, relabels=[relabel], left=[*part.left, KeptChange(file.path, "shared", others)])
-    return replace(part, has_changes=True, others=strip(owners), is_filtered=file.is_filtered)
+    return replace(part, changes=WritersChanges(file.owned), others=strip(owners), is_filtered=file.is_filtered)
 
 
 def _relabel_deleted(old: FileWork, strip: OwnerFilter) -> UndoStep:

@@ -1,8 +1,7 @@
 """Hold what is known about one file of an undo, as a `FilePart`.
 
-The "chosen" changes are those to undo. They are all uncommitted changes of one writer (an agent or the user), or the
-changes of some turns, committed or not. A turn is an agent's work on one prompt. `FilePart` has the same form in all of
-these cases.
+The "chosen" changes are those to undo. A turn is an agent's work on one prompt. The chosen changes in a file are in one
+of three situations: `WritersChanges`, `UncommittedTurns` or `CommittedTurns`.
 """
 
 from __future__ import annotations
@@ -55,6 +54,39 @@ class Timeline(NamedTuple):
     first: Blob
     writes: Sequence[Write]
 
+    @property
+    def creates_file(self) -> bool:
+        """True if the file did not exist before the turns."""
+        return not self.first.mode
+
+
+class WritersChanges(NamedTuple):
+    """All uncommitted changes of one agent or of the user, as in ``undo claude-1``.
+
+    The history has ``recorded`` who owns each line, so nothing is replayed. The lines are as Git stores them.
+    """
+
+    recorded: Owned
+
+
+class UncommittedTurns(NamedTuple):
+    """What some turns have changed and nobody has committed, as in ``undo --last``.
+
+    The file's writes are replayed to learn which turn wrote which line. The lines are as they are in the worktree.
+    """
+
+    timeline: Timeline
+
+
+class CommittedTurns(NamedTuple):
+    """The changes of some turns, of which HEAD may have a part or all, as in ``undo 3 --committed``.
+
+    The writes are replayed as for `UncommittedTurns`. But HEAD may be built on these changes, so it is no safe version
+    to go back to.
+    """
+
+    timeline: Timeline
+
 
 @dataclass(frozen=True)
 class FilePart:
@@ -65,8 +97,8 @@ class FilePart:
     # The file's name before all changes in `lines` (`base`), after the undo (`result`), and now (`whole`).
     paths: Paths
     _: KW_ONLY
-    # False if no chosen change is in the file any more, or its versions cannot be read.
-    has_changes: bool = False
+    # None if no chosen change is in the file any more, or its versions cannot be read.
+    changes: WritersChanges | UncommittedTurns | CommittedTurns | None = None
     # The writers of other changes that the file still has, and that `earlier` lacks.
     others: Writers = NOBODY
     # The writers who renamed the file again after the chosen changes had renamed it.
@@ -78,14 +110,9 @@ class FilePart:
     earlier: EarlierVersion | None = None
     # Set if the file has no later change, but `earlier` has older changes that were undone since.
     outdated: Outdated | None = None
-    # The file's writes since the chosen turns began. None if all changes of a writer are undone.
-    timeline: Timeline | None = None
 
     # The lines, with who added and removed each. None if the file cannot be undone line by line.
     lines: Sequence[Line] | None = None
-    # Set if `lines` come from the owners that the history has recorded, and have the text as Git stores it. Otherwise
-    # they come from replaying the file's changes, and have the text as it is in the worktree.
-    recorded: Owned | None = None
     # Reports the other writers who own a line together with the chosen turns.
     shared: KeptChange | None = None
     # The file's mode without the chosen changes.
@@ -109,16 +136,9 @@ class FilePart:
     taken_along: frozenset[bytes] = frozenset()
     # The positions of the user's corrections among those lines.
     corrections: Sequence[LineRange] = ()
-    # HEAD may have some of the chosen changes.
-    may_be_committed: bool = False
     # True if a version is read from Git, and so lacks what a clean filter strips.
     is_from_git: bool = False
     # Some of the changes are only probably the writer's.
     is_guessed: bool = False
     # True if those uncertain changes have left content that the user may have saved. A reset or a deletion leaves none.
     may_hold_a_save: bool = False
-
-    @property
-    def is_created(self) -> bool:
-        """True if the chosen turns created the file."""
-        return self.timeline is not None and not self.timeline.first.mode
