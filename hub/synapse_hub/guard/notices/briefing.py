@@ -173,7 +173,7 @@ class Briefing:
 
 def _key(claim: Claim) -> str:
     """Return the key under which a claim is stored as told. A renewal keeps the key, and other paths change it."""
-    paths = digests.of("sha256", repr(sorted(claim.paths)).encode()).hex()[:16]
+    paths = digests.of("sha256", repr(sorted(claim.scope())).encode()).hex()[:16]
     return f"claim {claim.tree} {claim.owner} {claim.task_id} {paths}"
 
 

@@ -51,7 +51,7 @@ def test_two_agents_cannot_edit_the_same_claimed_file(box: Box, harness: str, pr
     assert "ana" in two.begin_command("echo x >> docs/guide.md").text
     assert two.begin_command("cat docs/guide.md").text == FREE
     heard = one.end_edit(project / "src/a.py").text
-    assert heard == FREE or "was refused an edit of src/a.py, which you hold" in heard
+    assert "ana: docs" in heard
     assert one.end_session().text == FREE
     assert two.begin_edit(project / "src/a.py").text == FREE
 
@@ -61,11 +61,12 @@ def test_a_starting_session_is_notified_of_others_claims(box: Box, harness: str,
     """A session that is alone gets no message."""
     assert SimulatedAgent(box, project, "s1", program=harness, route=InstalledHooks).start_session().text == FREE
     claim(box, "ana", "docs", task="guide")
-    first, second = (
+    first, second, rule, wait = (
         SimulatedAgent(box, project, "s2", program=harness, route=InstalledHooks).start_session().text.splitlines()
     )
     assert first.startswith("synapse-git: Others have claimed these files")
     assert second == "  ana: docs (for another 59 min)"
+    assert "not even by a script" in rule and "--wait" in wait
 
 
 @pytest.mark.parametrize("harness", variants(AGENT_PROGRAMS, short=["claude", "codex", "copilot"]))
@@ -136,7 +137,7 @@ def test_a_plugin_reports_the_tools_of_mcp_servers(box: Box, harness: str, proje
     assert session.begin("files_read_file", held_file).text == FREE
     assert session.begin("generator_run", {}).text == FREE
     box.write("made.txt")
-    assert session.end().text == FREE
+    assert "ana: docs" in session.end().text
     assert session.begin_command("rm made.txt").text == FREE
 
 

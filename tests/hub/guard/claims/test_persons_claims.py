@@ -94,7 +94,7 @@ def test_an_agent_that_cannot_ask_is_refused_until_the_user_runs_allow(box, repo
 
 
 def test_a_team_members_claim_keeps_colleagues_agents_out(box, tmp_path):
-    """The team uses locking. Plain `status` shows a colleague's claim once the member edits a file in it."""
+    """The team uses locking. Plain `status` shows a colleague's explicit claim."""
     with pair(box, tmp_path / "team") as (owner, member):
         claim(member)
         agent = SimulatedAgent(member)
@@ -105,6 +105,4 @@ def test_a_team_members_claim_keeps_colleagues_agents_out(box, tmp_path):
 
         owner.done("synapse-git", "claim", "docs", "-t", "manual")
         until(lambda: "manual" in member.done("synapse-git", "status", "--all-hosts"))
-        assert "manual" not in member.done("synapse-git", "status")
-        member.write("docs/guide.md")
         assert "manual" in member.done("synapse-git", "status")
