@@ -188,7 +188,11 @@ def as_picked(env: Mapping[str, str], git_dir: str, commit: str = "") -> frozens
 
 
 def conflicted(directory: str) -> frozenset[str]:
-    """Return the files in which an unfinished merge, rebase or the like had conflicts, resolved or not."""
+    """Return the files in which the last merge, rebase or the like had conflicts, resolved or not.
+
+    That operation may have finished. The index remembers a resolved conflict beyond the commit, until a command such as
+    a switch of branches clears the record.
+    """
     return frozenset(left_markers.conflicts(directory))
 
 

@@ -31,8 +31,8 @@ def loses_changes(file: FileWork, target: Blob | None, writers: set[Writer]) -> 
     lines = file.owned.lines
     if lines is None or target is None or not target.mode:
         return bool(writers & file.owners)
-    # Rewrite the history of each import statement so that it passes through its version in `target`. Imports are then
-    # judged name by name.
+    # Ben added `c` to Ana's `from m import a, b`. Her undo leaves `from m import a, c`, which is not the text of his
+    # line. Rewrite the history as if he had written that text first, so that it is no loss.
     lines = list(import_owners.reorder_through(lines, line_matching.split(target.content or b"")))
     before = Counter(map(fingerprint, line_owners.current(lines)))
     after = Counter(map(fingerprint, line_matching.split(target.content or b"")))
@@ -46,7 +46,7 @@ def loses_changes(file: FileWork, target: Blob | None, writers: set[Writer]) -> 
         if writers & line.removed_by:
             removed_by_writers.add(text)
         elif line.removed_by:
-            # Another writer has removed an equal line, which explains one returning copy of this text.
+            # Ana and Ben have each removed a `retry()`. If one copy returns, it may be the other writer's.
             returning[text] -= 1
         elif writers & line.added_by:
             added_by_writers.add(text)
@@ -58,8 +58,17 @@ def loses_changes(file: FileWork, target: Blob | None, writers: set[Writer]) -> 
 def _touched_up_by_others(lines: Iterable[Line], remaining: Collection[bytes], writers: set[Writer]) -> Iterator[bytes]:
     """Yield the fingerprints of the lines that only go back to their text before a rename or reformatting.
 
-    Such a line is not lost, unless one of ``writers`` made that rename or reformatting. ``remaining`` has the
-    fingerprints of the lines that the file would have afterwards.
+    ``remaining`` has the fingerprints of the lines that the file would have afterwards. Here Ben has renamed `load` in
+    Ana's line. Going back to `load(path)` loses his change, but not hers:
+
+    >>> from synapse_git.history.lines.line_touch_ups import TouchUp
+    >>> ana, ben = Writer(("Ana",)), Writer(("Ben",))
+    >>> rename = TouchUp(frozenset({ben}), before=(b"load(path)",), after=(b"read(path)",), earlier=(None,))
+    >>> lines, remaining = [Line(b"read(path)", frozenset({ana}), touch_up=rename)], {fingerprint(b"load(path)")}
+    >>> list(_touched_up_by_others(lines, remaining, {ana})) == [fingerprint(b"read(path)")]
+    True
+    >>> list(_touched_up_by_others(lines, remaining, {ben}))
+    []
     """
     for line in lines:
         touch_up = line.touch_up

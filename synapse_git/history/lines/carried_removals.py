@@ -30,7 +30,14 @@ class Removal(NamedTuple):
 
 
 def in_file(lines: Sequence[Line]) -> list[Removal]:
-    """List the removed lines of a file. Their rows count from the top of the file."""
+    """List the removed lines of a file. Their rows count from the top of the file.
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ana = frozenset({Writer(("Ana",))})
+    >>> lines = [Line(b"class Cart:"), Line(b"  limit = 30", removed_by=ana), Line(b"  limit = 25", added_by=ana)]
+    >>> [(removal.row, removal.line.text) for removal in in_file(lines)]
+    [(1, b'  limit = 30')]
+    """
     removals = []
     row = head_row = 0
     for line in lines:
@@ -47,7 +54,23 @@ def in_file(lines: Sequence[Line]) -> list[Removal]:
 def with_anchors(
     block: Sequence[Line], removals: Sequence[Removal], moved_rows: Collection[int]
 ) -> Iterator[tuple[Removal, int]]:
-    """Yield each removal that moves along with ``moved_rows``, paired with the moved row directly below or above it."""
+    """Yield each removal that moves along with ``moved_rows``, paired with the moved row directly below or above it.
+
+    ``block`` has the present lines, which the rows refer to. Here Ana has deleted three lines, and the class then
+    moves. Only the two lines that were part of the class move with it:
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ana = frozenset({Writer(("Ana",))})
+    >>> lines = [
+    ...     Line(b"@dataclass", removed_by=ana),
+    ...     Line(b"class Cart:"),
+    ...     Line(b"  items = []"),
+    ...     Line(b"  limit = 30", removed_by=ana),
+    ...     Line(b"DEBUG = True", removed_by=ana),
+    ... ]
+    >>> [(removal.line.text, row) for removal, row in with_anchors(lines[1:3], in_file(lines), moved_rows={0, 1})]
+    [(b'@dataclass', 0), (b'  limit = 30', 1)]
+    """
     code_rows = [row for row in moved_rows if block[row].text.strip()]
     if not code_rows:
         return
@@ -69,7 +92,11 @@ def with_anchors(
 
 
 def _at_start(run: Sequence[Removal], first: Line) -> list[Removal]:
-    """Return the removals just above the block that belong to it: what its ``first`` line replaced, or decorators."""
+    """Return the removals just above the block that belong to it: what its ``first`` line replaced, or decorators.
+
+    Above `class Cart:`, a removed `@dataclass` belongs to the class. So does a removed `class Basket:`, if its remover
+    added `class Cart:`. A removed `import os` above a class line of HEAD does not.
+    """
     adjacent = list(takewhile(lambda removal: removal.line.text.strip(), reversed(run)))[::-1]
     # The writer who removed the nearest line also added ``first``, so this is a replacement.
     if adjacent and overlap(adjacent[-1].line.removed_by, first.added_by):
@@ -80,7 +107,12 @@ def _at_start(run: Sequence[Removal], first: Line) -> list[Removal]:
 
 
 def _at_end(run: Sequence[Removal], depth: int) -> list[Removal]:
-    """Return the removals just below the block that were nested in it. ``depth`` is the block's least indentation."""
+    """Return the removals just below the block that were nested in it. ``depth`` is the block's least indentation.
+
+    >>> run = [Removal(2, 2, Line(text)) for text in (b"  limit = 30", b"", b"def main():", b"  run()")]
+    >>> [removal.line.text for removal in _at_end(run, depth=0)]
+    [b'  limit = 30']
+    """
     nested = list(takewhile(lambda removal: _depth(removal.line) > depth or not removal.line.text.strip(), run))
     while nested and not nested[-1].line.text.strip():
         nested.pop()
@@ -88,10 +120,16 @@ def _at_end(run: Sequence[Removal], depth: int) -> list[Removal]:
 
 
 def reindented(text: bytes, before: bytes, after: bytes) -> bytes:
-    """Change the indentation of ``text`` in the way that a neighbouring line's changed from ``before`` to ``after``.
+    r"""Change the indentation of ``text`` in the way that a neighbouring line's changed from ``before`` to ``after``.
+
+    The neighbour may have been indented, dedented, or converted from spaces to tabs:
 
     >>> reindented(b"    limit = 30", before=b"class A:", after=b"  class A:")
     b'      limit = 30'
+    >>> reindented(b"    limit = 30", before=b"  class A:", after=b"class A:")
+    b'  limit = 30'
+    >>> reindented(b"  limit = 30", before=b"  size = 1", after=b"\tsize = 1")
+    b'\tlimit = 30'
     """
     old, new = indentation(before), indentation(after)
     if not text.strip():
@@ -104,7 +142,11 @@ def reindented(text: bytes, before: bytes, after: bytes) -> bytes:
 
 
 def nearest_code(block: Sequence[Line], moved_rows: Collection[int], anchor: int) -> int:
-    """Return the moved row nearest to ``anchor`` that shows the block's indentation, preferring a row with words."""
+    """Return the moved row nearest to ``anchor`` that shows the block's indentation, preferring a row with words.
+
+    >>> nearest_code([Line(b"  run()"), Line(b"}"), Line(b"")], moved_rows={0, 1, 2}, anchor=2)
+    0
+    """
     return min(moved_rows, key=lambda row: (not is_significant(block[row].text), abs(row - anchor)))
 
 

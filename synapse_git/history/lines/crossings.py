@@ -24,7 +24,17 @@ from synapse_git.history.lines.marked_lines import (
 
 
 def with_crossings(lines: Sequence[Line], touch_ups: Sequence[TouchUp]) -> list[Line]:
-    """Return ``lines`` with ``touch_ups`` repeated on the lines of HEAD that the touched-up lines have replaced."""
+    """Return ``lines`` with ``touch_ups`` repeated on the lines of HEAD that the touched-up lines have replaced.
+
+    This is the case from the top of the file:
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ana, ben = frozenset({Writer(("Ana",))}), frozenset({Writer(("Ben",))})
+    >>> rename = TouchUp(ben, before=(b"f(old, 1)",), after=(b"f(new, 1)",), earlier=(None,))
+    >>> lines = [Line(b"f(old)", removed_by=ana), Line(b"f(new, 1)", added_by=ana, touch_up=rename)]
+    >>> [line.text for line in with_crossings(lines, [rename])]
+    [b'f(old)', b'f(new)', b'f(new, 1)']
+    """
     new_touch_up_ids = {*map(id, touch_ups)}
     result: list[Line] = []
     for _, group in groupby(lines, is_changed):
@@ -42,10 +52,10 @@ def with_crossings(lines: Sequence[Line], touch_ups: Sequence[TouchUp]) -> list[
                 result.append(line._replace(removed_by=FRESH))
                 result.append(Line(crossing.after[0], FRESH, line.removed_by, crossing))
             elif line.is_crossing and result[-1].text == crossing.after[0]:
-                # The new touch-up reverses an earlier one, so the crossing is no longer needed.
+                # Ben renames `new` back to `old`. The crossing `f(new)` goes, and `f(old)` is again removed by Ana.
                 result[-1] = result[-1]._replace(removed_by=line.removed_by)
             elif line_order.overlap(line.added_by, crossing.by):
-                # The writer of the touch-up added this removed line too, so only its text needs updating.
+                # Ben renames `new` to `newer`. The removed line `f(new)` is his own, and just becomes `f(newer)`.
                 result.append(line._replace(text=crossing.after[0]))
             else:
                 result.append(line)

@@ -29,7 +29,11 @@ _RETURN_OR_ASSIGNMENT = rb"^\s*+(?:return |[\w. ]++:?= )"
 
 
 def new_calls(old: Iterable[bytes], new: Iterable[bytes]) -> tuple[bytes, ...]:
-    """Return the names that the ``new`` lines call and the ``old`` lines did not."""
+    """Return the names that the ``new`` lines call and the ``old`` lines did not.
+
+    >>> new_calls(old=[b"print(price * count)"], new=[b"print(total(price, count))"])
+    (b'total',)
+    """
     before = set(re.findall(_CALL, b" ".join(old)))
     after = set(re.findall(_CALL, b" ".join(text for text in new if not is_definition(text))))
     return tuple(sorted(after - before))
@@ -45,6 +49,12 @@ class NewFunctions:
         """Map rows of the removed lines ``cut`` to their positions in the body of a new function with one of ``names``.
 
         Only the first function that contains any of the lines is used.
+
+        Row 0 of ``cut`` is row 1 of the first run of added lines:
+
+        >>> functions = NewFunctions([[b"def clean_up(path):", b"    os.remove(path)"]])
+        >>> functions.pair_lines(cut=[b"os.remove(path)"], names=[b"clean_up"])
+        {0: RunPosition(run=0, row=1)}
         """
         for name in names:
             for run, body in self._bodies.get(name, ()):
@@ -93,7 +103,11 @@ def is_definition(text: bytes) -> bool:
 
 
 def function_name(text: bytes) -> bytes:
-    """Return the name of the function or method that may begin in this line, or b''."""
+    """Return the name of the function or method that may begin in this line, or b''.
+
+    >>> [function_name(text) for text in (b"static int add(int a) {", b"const add = (a) => {", b"if (ready) {")]
+    [b'add', b'add', b'']
+    """
     if name := defined_name(text):
         return name
     header = re.match(_OTHER_HEADER, text)
@@ -101,7 +115,11 @@ def function_name(text: bytes) -> bytes:
 
 
 def body_length(header: bytes, below: Iterable[bytes]) -> int:
-    """Count the lines between a function's header and the next code outside of it."""
+    """Count the lines between a function's header and the next code outside of it.
+
+    >>> body_length(b"def total(", [b"    price,", b") -> int:", b"    return price", b"def main():"])
+    3
+    """
     length = 0
     for text in below:
         is_outer = is_significant(text) and len(indentation(text)) <= len(indentation(header))

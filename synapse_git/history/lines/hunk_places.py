@@ -21,7 +21,15 @@ from synapse_git.history.lines.writers import NOBODY, Writer
 
 
 def placed_hunks(live: Sequence[Line], texts: Sequence[bytes], writer: Writer) -> list[Hunk]:
-    """Return the hunks that turn the file into ``texts``, placed to disturb the fewest writers besides ``writer``."""
+    r"""Return the hunks that turn the file into ``texts``, placed to disturb the fewest writers besides ``writer``.
+
+    Ben deletes one of two equal lines. Whichever comes first, it is his own line that goes:
+
+    >>> ana, ben = Writer(("Ana",)), Writer(("Ben",))
+    >>> anas, bens = Line(b"retry()\n", frozenset({ana})), Line(b"retry()\n", frozenset({ben}))
+    >>> [hunk.start for live in ([anas, bens], [bens, anas]) for hunk in placed_hunks(live, [b"retry()\n"], ben)]
+    [1, 0]
+    """
 
     def count_disturbed_writers(hunk: Hunk) -> int:
         # Each ``added_by`` is a set of writers. It is `NOBODY`, the empty set, for a line of HEAD.
@@ -36,7 +44,14 @@ def placed_hunks(live: Sequence[Line], texts: Sequence[bytes], writer: Writer) -
 
 
 def hunks_against(head: Sequence[bytes], live: Sequence[Line]) -> list[Hunk]:
-    """Return the hunks from ``head`` to the present file, each placed to cover one writer's lines if possible."""
+    r"""Return the hunks from ``head`` to the present file, each placed to cover one writer's lines if possible.
+
+    Ana has added her `retry()` above HEAD's, so the hunk inserts at row 0:
+
+    >>> ana = frozenset({Writer(("Ana",))})
+    >>> [hunk.start for hunk in hunks_against([b"retry()\n"], [Line(b"retry()\n", ana), Line(b"retry()\n")])]
+    [0]
+    """
 
     def cost(hunk: Hunk) -> int:
         adders = [line.added_by for line in live[hunk.start : hunk.end]]
@@ -67,7 +82,10 @@ def _slid(hunks: list[Hunk], old: Sequence[bytes], cost: Callable[[Hunk], int]) 
 def _starts_inside_a_block(hunk: Hunk, old: Sequence[bytes]) -> bool:
     """Return true if the hunk's first line is indented more than one of its later lines.
 
-    That happens when two functions end with the same lines, and the hunk has slid into the end of the upper one.
+    Here a new function ends like the function above it, and the hunk has slid up by one line:
+
+    >>> _starts_inside_a_block(Hunk(1, 1, [b"  return None", b"def save():"]), [b"def load():", b"  return None"])
+    True
     """
     texts = [text for text in hunk.new or old[hunk.start : hunk.end] if text.strip()]
     depths = [len(line_matching.indentation(text)) for text in texts]

@@ -22,7 +22,10 @@ from synapse_git.history.lines.writers import NOBODY, Writers
 
 
 class Retraction(NamedTuple):
-    """Who added an entry that HEAD lacks, and which other writer removed it again."""
+    """Who added an entry that HEAD lacks, and which other writer removed it again.
+
+    Ana makes `from m import a` into `from m import a, b`, and Ben then removes `b`. The entry `b` is "retracted".
+    """
 
     added_by: Writers
     removed_by: Writers
@@ -82,8 +85,6 @@ class _Located(NamedTuple):
 def find(lines: Sequence[Line]) -> dict[Hashable, ChangedImport]:
     r"""Return the file's changed import statements, by `ChangedImport.key`.
 
-    A statement is left out if one writer has changed more of another writer's version than its imported names.
-
     >>> from synapse_git.history.lines.writers import Writer
     >>> ana, ben = frozenset({Writer(("Ana",))}), frozenset({Writer(("Ben",))})
     >>> lines = [
@@ -94,6 +95,12 @@ def find(lines: Sequence[Line]) -> dict[Hashable, ChangedImport]:
     >>> [changed] = find(lines).values()
     >>> {entry.alias: writer.name for entry, (writer,) in changed.changes.items()}
     {b'b': 'Ana', b'c': 'Ben'}
+
+    If Ben has also dropped a comment of Ana's, the order of their changes matters. The statement is then left out:
+
+    >>> lines[1] = Line(b"from m import a, b  # slow\n", added_by=ana, removed_by=ben)
+    >>> find(lines)
+    {}
     """
     # These are the intermediate versions, which are neither in HEAD nor in the file now.
     replaced = _read(lines, lambda line: bool(line.added_by and line.removed_by))
@@ -108,14 +115,15 @@ def find(lines: Sequence[Line]) -> dict[Hashable, ChangedImport]:
     earlier = [*_read(lines, lambda line: not line.added_by), *replaced]
     versions = [_earlier_versions(lines, present, earlier) for present in changed]
     for last in reversed(replaced):
-        # An uncommitted version that belongs to no present statement is from a statement that was deleted.
+        # Ana added `import os`, and Ben deleted that line. An empty statement stands for the present version.
         if not any(last in own_versions for own_versions in versions):
             row = len(line_owners.current(lines[: last.indexes[0]]))
             changed.append(_Located(Statement(row, b"", {}), ()))
             versions.append(_earlier_versions(lines, last, earlier))
     by_key = {}
     for present, own_versions in zip(changed, versions, strict=True):
-        # If two statements share an earlier version, that version was split in two. Such statements are left out.
+        # `from m import a, b` was split into `from m import a` and `from m import b`. Both have the same earlier
+        # version, which cannot be reordered for one of them alone. So both are left out.
         is_split = any(
             version in others for version in own_versions for others in versions if others is not own_versions
         )
@@ -128,7 +136,8 @@ def find(lines: Sequence[Line]) -> dict[Hashable, ChangedImport]:
 def built_on(lines: Sequence[Line], *, with_retractions: bool = False) -> set[int]:
     """Return the indexes of the uncommitted import lines that another writer replaced only to change its own entries.
 
-    With ``with_retractions``, also include lines from which the other writer removed an entry of the line's writer.
+    In the example of `find`, that is Ana's `from m import a, b`, to which Ben added `c`. If Ben has removed her `b`
+    instead, her line is included only with ``with_retractions``.
     """
     replaced = {index for index, line in enumerate(lines) if line.added_by and line.removed_by}
     if not replaced:
@@ -141,9 +150,23 @@ def built_on(lines: Sequence[Line], *, with_retractions: bool = False) -> set[in
 
 
 def reordered(lines: Sequence[Line], choose: Callable[[ChangedImport], FirstChanges | None]) -> Sequence[Line]:
-    """Rewrite the line history as if the changes that ``choose`` picks for each statement had been made first.
+    r"""Rewrite the line history as if the changes that ``choose`` picks for each statement had been made first.
 
     The file's present text stays the same. If nothing is reordered, ``lines`` itself is returned.
+
+    Ana has added `b`, and Ben has then added `c`. Here his change is put first:
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ana, ben = frozenset({Writer(("Ana",))}), frozenset({Writer(("Ben",))})
+    >>> lines = [
+    ...     Line(b"from m import a\n", removed_by=ana),
+    ...     Line(b"from m import a, b\n", added_by=ana, removed_by=ben),
+    ...     Line(b"from m import a, b, c\n", added_by=ben),
+    ... ]
+    >>> def bens_changes(changed):
+    ...     return FirstChanges({entry: ben for entry, writers in changed.changes.items() if writers == ben})
+    >>> [(line.text, writer.name) for line in reordered(lines, bens_changes) for writer in line.added_by]
+    [(b'from m import a, c\n', 'Ben'), (b'from m import a, b, c\n', 'Ana')]
     """
     original = lines
     for key, changed in find(original).items():
@@ -162,12 +185,15 @@ def reorder_through(lines: Sequence[Line], texts: Sequence[bytes], *, is_head: b
     """Reorder the line history so that each import statement passes through the version that it has in ``texts``.
 
     With ``is_head``, ``texts`` is the file's new content in HEAD, so the changes that it contains count as committed.
+
+    For example, Ben commits `from m import a, c`. That line becomes HEAD's, and Ana's `from m import a, b, c` replaces
+    it.
     """
     statements = import_statements.read(texts)
 
     def choose(changed: ChangedImport) -> FirstChanges | None:
         target = changed.counterpart(statements) or Statement(0, b"", {})
-        # If several functions have the same import, only a diff can tell which of them was committed.
+        # Two functions each have a new `import os`, and one was committed. Only a diff can tell which.
         if target.text == changed.statement.text and (not is_head or _is_repeated(target, lines)):
             return None
         changed_in_target = changed.in_head.symmetric_difference(target.entries)
@@ -199,7 +225,9 @@ def _read(lines: Sequence[Line], is_included: Callable[[Line], bool]) -> list[_L
 def _earlier_versions(lines: Sequence[Line], present: _Located, candidates: Sequence[_Located]) -> list[_Located]:
     """Return the ``candidates`` that are versions of the statement ``present``.
 
-    A version either shares a line with the statement, or shares an entry and is in the same run of changed lines.
+    The versions of a wrapped statement share a line, such as `from m import (`. The versions `from m import a` and
+    `from m import a, b` share only the entry `a`. They must also be in one run of changed lines, or else the first
+    could be another function's import.
     """
     versions = []
     for other in candidates:
@@ -228,11 +256,12 @@ def _with_owners(lines: Sequence[Line], present: _Located, earlier: Sequence[_Lo
     if b"".join(line_owners.current(own_lines.values())) != present.statement.text:
         return None
     retracted = _retracted(own_lines, in_head, [*earlier, present])
-    # Give up if one writer has removed another writer's words, unless those words belong to the retracted entries.
+    # Ana wrote `from m import a, b  # slow`, and Ben's version lacks the comment. No entry stands for that change, so
+    # give up. The name of a retracted entry may be missing.
     if present.indexes and _lost_words(list(own_lines.values())) - words(b" ".join(entry.path for entry in retracted)):
         return None
-    # Give up if an uncommitted name was renamed, because that entry has two writers. An entry's ``alias`` is the name
-    # that it gets in the file.
+    # Ana added `load`, and Ben renamed it to `read`. That entry has two writers, so give up. An entry's ``alias`` is
+    # the name that it gets in the file.
     if not {old for old, _ in renames} <= {entry.alias for entry in in_head}:
         return None
     renamers = {name: writers for swap, writers in renames.items() for name in swap}
@@ -241,7 +270,8 @@ def _with_owners(lines: Sequence[Line], present: _Located, earlier: Sequence[_Lo
         lines_with_entry = _lines_with(entry, own_lines, [*earlier, present])
         writers = lines_with_entry[-1].removed_by if entry in in_head else lines_with_entry[0].added_by
         changes[entry] = renamers.get(entry.alias, writers)
-    # An entry has no writer if the statement's module has changed, but the entry's own line has not.
+    # `from m import (` became `from n import (`. The entry on the line `a,` below it is new, but nobody wrote that
+    # line.
     if not all(changes.values()):
         return None
     # A deleted statement has no indexes. It matters only if one writer has removed another writer's entry.
@@ -254,7 +284,8 @@ def _with_owners(lines: Sequence[Line], present: _Located, earlier: Sequence[_Lo
 def _is_rewritten(changed: ChangedImport, lines: Sequence[Line]) -> bool:
     """Return true if the file still contains the name of a retracted entry.
 
-    The import was then corrected rather than dropped, for example to take the name from another module.
+    Say Ana adds `b` to `from m import a`. Ben removes it there, and writes `from n import b`. He has corrected her
+    import rather than dropped it.
     """
     if not changed.retracted:
         return False
@@ -299,7 +330,13 @@ def _lines_with(entry: Imported, lines: Mapping[int, Line], versions: Sequence[_
 
 
 def _lost_words(lines: Sequence[Line]) -> set[bytes]:
-    """Return the uncommitted words that one writer added and another removed, for example in a comment."""
+    """Return the uncommitted words that one writer added and another removed, for example in a comment.
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ana, ben = frozenset({Writer(("Ana",))}), frozenset({Writer(("Ben",))})
+    >>> _lost_words([Line(b"import os  # slow", added_by=ana, removed_by=ben), Line(b"import os, re", added_by=ben)])
+    {b'slow'}
+    """
     lost = set()
     replaced = [line for line in lines if line.added_by and line.removed_by]
     remaining = words(b" ".join(line.text for line in lines if line not in replaced))
@@ -331,8 +368,8 @@ def _history(changed: ChangedImport, first: FirstChanges) -> list[Line] | None:
             return None
         # A change without writers counts as committed, so its result becomes HEAD's version.
         history = _with_write(history, writers, text) if writers else line_owners.from_head(line_matching.split(text))
-    # A comment or the layout may still differ from the present text. Attribute that to whoever wrote the statement
-    # last.
+    # The rebuilt text may be `from m import a, b`, while the file has `from m import b, a`. Attribute such a difference
+    # in layout or comments to whoever wrote the statement last.
     present = [line for line in changed.lines.values() if not line.removed_by]
     last_writers = line_owners.owners(line for line in present if line.text not in line_owners.current(history))
     return _with_write(history, last_writers or line_owners.owners(changed.lines.values()), changed.statement.text)
@@ -374,8 +411,9 @@ def _replaced(lines: Sequence[Line], changed: ChangedImport, history: Sequence[L
     in_head = [index for index, line in changed.lines.items() if not line.added_by]
     first_present = next((index for index, line in changed.lines.items() if not line.removed_by), end)
     above, below = list(lines[:start]), list[Line]()
-    # A hunk lists all its removed lines before its added lines. So lines of other statements may lie between this
-    # statement's versions. Move each of them above or below the new history.
+    # A hunk lists all its removed lines before its added lines. If two adjacent imports have changed, the order is: old
+    # `from m`, old `from n`, new `from m`, new `from n`. So a line of the other statement lies between this statement's
+    # versions. Move each such line above or below the new history.
     for index in range(start, end):
         line = lines[index]
         if index in changed.lines:

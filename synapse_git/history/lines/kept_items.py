@@ -44,7 +44,16 @@ class ItemMatcher:
         self._gone = gone
 
     def corrected_rows(self, old: Sequence[Item], new: Sequence[Item], depth: int = 0) -> set[int]:
-        """Return the line indexes of the own tokens whose items ``new`` does not have intact and in the same order."""
+        """Return the line indexes of the own tokens whose items ``new`` does not have intact and in the same order.
+
+        >>> old = code_items.read([b"get(url, retries=3)"])
+        >>> own = {token for token in code_items.tokens(old) if token.text in (b"retries", b"=", b"3")}
+        >>> matcher = ItemMatcher(own, wholly_own=set(), gone=())
+        >>> matcher.corrected_rows(old, code_items.read([b"get(url, retries=3, timeout=5)"]))
+        set()
+        >>> matcher.corrected_rows(old, code_items.read([b"get(url, retries=3 * n)"]))
+        {0}
+        """
         keys_by_new_item = [set(map(_match_key, code_items.tokens([item]))) for item in new]
         rows: set[int] = set()
         search_start = 0
@@ -101,7 +110,8 @@ class ItemMatcher:
     def _may_insert(self, item: Item, position: int, inserted: Item) -> bool:
         """Return true if inserting tokens at ``position`` of ``item`` leaves the writer's own tokens intact."""
         before = item[:position]
-        # An addition to a tag or to an item that the writer has written may be a fix.
+        # The writer added the argument `retries=3`, and it becomes `retries=3 * n`. Such an addition to the writer's
+        # own item may be a fix. The same goes for an HTML tag that the writer has begun.
         is_in_own_tag = b"<" in texts_of(self._own.intersection(before))
         if is_in_own_tag or self._own.issuperset(item):
             return False
@@ -117,7 +127,12 @@ class ItemMatcher:
 
 
 def _are_items_without_commas(item: Item, position: int, inserted: Item) -> bool:
-    """Return true if the inserted tokens add attributes to an HTML tag, or words to a list as in a Makefile."""
+    """Return true if the inserted tokens add attributes to an HTML tag, or words to a list as in a Makefile.
+
+    >>> [tag], [attribute] = code_items.read([b'<a href="/">']), code_items.read([b'rel="next"'])
+    >>> _are_items_without_commas(tag, position=2, inserted=attribute)
+    True
+    """
     if not inserted[0].is_word or _is_operator(inserted[0]):
         return False
     is_in_tag = b"<" in texts_of(item[:position]) and b">" in texts_of(item[position:])

@@ -36,6 +36,15 @@ def find(leaving: Mapping[int, Correctable], arriving: Mapping[int, bytes], arou
         leaving: the lines that the hunk removes, by index.
         arriving: the lines that the hunk adds, by index.
         around: the agents who wrote the lines on both sides of the hunk, from `enclosing_agents`.
+
+    The user replaces Ana's `limit = 30`. If the same hunk also edits a line of HEAD, that edit is no correction:
+
+    >>> from synapse_git.history.lines.marked_lines import Line
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ana = frozenset({Writer(("Ana",))})
+    >>> leaving = {0: Line(b"limit = 30", added_by=ana), 1: Line(b"print(total, end)")}
+    >>> find(leaving, arriving={0: b"limit = 25", 1: b"print(total, sep)"}, around=NOBODY).added == {0: ana, 1: NOBODY}
+    True
     """
     # The hunk adds lines in the middle of an agent's code, so all of the hunk corrects that agent.
     if around and arriving:
@@ -44,7 +53,7 @@ def find(leaving: Mapping[int, Correctable], arriving: Mapping[int, bytes], arou
     replaced = [_agents_of(line) for line in leaving.values() if is_significant(line.text)]
     if not any(replaced):
         return Corrections(removed, {})
-    # All replaced lines with words are the same agent's.
+    # The user has replaced Ana's `limit = 30` and nobody else's code. The replacement need not resemble her line.
     if all(line_order.overlap(agents, replaced[0]) for agents in replaced):
         return Corrections(removed, dict.fromkeys(_replacement(leaving, arriving), replaced[0]))
     # The hunk replaces an agent's lines together with other lines. A new line then counts as a correction only if it is
@@ -61,7 +70,11 @@ def find(leaving: Mapping[int, Correctable], arriving: Mapping[int, bytes], arou
 def _replacement(leaving: Mapping[int, Correctable], arriving: Mapping[int, bytes]) -> list[int]:
     """Return the indexes of the new lines that replace ``leaving``.
 
-    Lines beyond a new blank line are left out, because they are a separate addition by the user.
+    Lines beyond a new blank line are a separate addition by the user:
+
+    >>> from synapse_git.history.lines.marked_lines import Line
+    >>> _replacement({0: Line(b"limit = 30")}, {0: b"limit = 25", 1: b"", 2: b"def main(): ..."})
+    [0]
     """
     indexes, new_texts = list(arriving), list(arriving.values())
     old_texts = [line.text for line in leaving.values()]

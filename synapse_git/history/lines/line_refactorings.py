@@ -26,6 +26,14 @@ def find_originals(block: Sequence[Line]) -> dict[int, bytes]:
     """Map the index of each refactored line in a run of changed lines to the text that it has in HEAD.
 
     A refactored line that has since been replaced is included.
+
+    Ana has renamed a function in one line, and changed a number in another:
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ana = frozenset({Writer(("Ana",))})
+    >>> old = [Line(b"load(path)", removed_by=ana), Line(b"limit = 30", removed_by=ana)]
+    >>> find_originals([*old, Line(b"read(path)", added_by=ana), Line(b"limit = 25", added_by=ana)])
+    {2: b'load(path)'}
     """
     originals_by_index = {}
     for writers in {line.added_by for line in block if line.added_by}:
@@ -42,10 +50,17 @@ def find_originals(block: Sequence[Line]) -> dict[int, bytes]:
 
 
 def free_to_replace(lines: Sequence[Line], new: Sequence[bytes]) -> set[bytes]:
-    """Return the texts of the refactored lines that can be replaced without loss when the file becomes ``new``.
+    r"""Return the texts of the refactored lines that can be replaced without loss when the file becomes ``new``.
 
-    A name that was changed in only one line may be a bug fix. That line is returned only if the new text keeps the
-    name.
+    Ana has changed `min` to `max` in only one line, which may be a bug fix. Her line is free only if `max` survives:
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ana = frozenset({Writer(("Ana",))})
+    >>> lines = [Line(b"top = min(a, b)\n", removed_by=ana), Line(b"top = max(a, b)\n", added_by=ana)]
+    >>> free_to_replace(lines, new=[b"top = max(a, b, c)\n"])
+    {b'top = max(a, b)\n'}
+    >>> free_to_replace(lines, new=[b"top = min(a, b, c)\n"])
+    set()
     """
     blocks = ([*block] for _, block in groupby(lines, lambda line: bool(line.added_by or line.removed_by)))
     changes = [(original, block[index].text) for block in blocks for index, original in find_originals(block).items()]
@@ -67,6 +82,14 @@ def replaced(lines: Sequence[Line]) -> Iterator[int]:
     """Yield the indexes of the refactored lines that another writer has replaced. HEAD's version precedes each.
 
     A line that was only reformatted, or is part of a rename, also counts if it was removed without a replacement.
+
+    Here Ana has renamed `load`, and Ben has then added an argument:
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ana, ben = frozenset({Writer(("Ana",))}), frozenset({Writer(("Ben",))})
+    >>> lines = [Line(b"load(path)", removed_by=ana), Line(b"read(path)", added_by=ana, removed_by=ben)]
+    >>> list(replaced([*lines, Line(b"read(path, mode)", added_by=ben)]))
+    [1]
     """
     for index, (original, line) in enumerate(pairwise(lines), start=1):
         replaced_head_then_was_removed = (
@@ -94,6 +117,13 @@ def _is_refactoring(original: bytes, text: bytes, renames: set[Swap]) -> bool:
     """Return true if ``text`` is indented like ``original``, and its changed names can be explained as renames.
 
     In a line of code, one swap need not be among the known ``renames``: the rest of that rename may be in other files.
+
+    >>> _is_refactoring(b"load(path)", b"read(path)", renames=set())
+    True
+    >>> _is_refactoring(b"load(path)", b"read(url)", renames=set())
+    False
+    >>> _is_refactoring(b"It is fast", b"It is slow", renames=set())
+    False
     """
     swaps = line_touch_ups.swaps(original, text) or ()
     unexplained = [swap for swap in swaps if swap not in renames and not line_touch_ups.is_keyword_swap(swap)]

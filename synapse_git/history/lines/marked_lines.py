@@ -162,7 +162,12 @@ def with_only(lines: Iterable[Line], chosen: Callable[[Writer], bool]) -> list[b
 
 
 def is_reformatted(original: Line, line: Line) -> bool:
-    """Return true if the writer of ``line`` has only changed the spacing within ``original``, a line of HEAD."""
+    """Return true if the writer of ``line`` has only changed the spacing within ``original``, a line of HEAD.
+
+    >>> ana = frozenset({Writer(("Ana",))})
+    >>> is_reformatted(Line(b"limit=30", removed_by=ana), Line(b"limit = 30", added_by=ana))
+    True
+    """
     if original.added_by or not line_order.overlap(original.removed_by, line.added_by):
         return False
     is_same_depth = line_matching.indentation(original.text) == line_matching.indentation(line.text)

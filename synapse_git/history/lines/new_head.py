@@ -112,6 +112,11 @@ def _greedy_groups(lines: Sequence[Line], head: Sequence[bytes]) -> Iterator[Wri
 
     Each step adds the writer whose changes explain most of what is left of the difference between the two HEADs. The
     set is yielded whenever no difference is left. The order of the lines is ignored here; the caller checks it.
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ana, ben = frozenset({Writer(("Ana",))}), frozenset({Writer(("Ben",))})
+    >>> list(_greedy_groups([Line(b"import os", ana), Line(b"import re", ben)], head=[b"import re"])) == [ben]
+    True
     """
     # For each text, how many more lines the new HEAD has than the old one. The number is negative for fewer lines.
     unexplained = Counter(head)
@@ -158,8 +163,9 @@ def _split_shared_lines(
 ) -> Sequence[Line]:
     """Where a commit has only the first of two writers' changes of a line, give each writer a version of that line.
 
-    A "touch-up" is a rename or a change of layout. If Ben touches up Ana's uncommitted line, the list has only the
-    resulting text, as Ana's. If the new HEAD has her original text, Ben must get the later text as his own change.
+    A "touch-up" is a rename or a change of layout. Say Ana adds `load(path)`, and Ben renames `load` to `read`. The
+    list has only `read(path)`, as Ana's. If the new HEAD has `load(path)`, the list must show that Ben replaced that
+    line.
 
     Args:
         known_texts: the lines of ``head`` that do not count as new.
@@ -178,7 +184,12 @@ def _split_shared_lines(
 
 
 def _is_uncommitted_rename(touch_up: TouchUp, new_in_head: Collection[bytes]) -> bool:
-    """Return true if ``touch_up`` is a rename, and HEAD has gained a line from before it but none from after it."""
+    """Return true if ``touch_up`` is a rename, and HEAD has gained a line from before it but none from after it.
+
+    >>> rename = TouchUp(NOBODY, before=(b"load(path)",), after=(b"read(path)",), earlier=(None,))
+    >>> _is_uncommitted_rename(rename, new_in_head={fingerprint(b"load(path)")})
+    True
+    """
     before, after = set(map(fingerprint, touch_up.before)), set(map(fingerprint, touch_up.after))
     has_old_text = any(text in new_in_head for text in before - after)
     has_new_text = any(text in new_in_head for text in after - before)
@@ -186,7 +197,16 @@ def _is_uncommitted_rename(touch_up: TouchUp, new_in_head: Collection[bytes]) ->
 
 
 def _uncommitted_layout_changes(lines: Sequence[Line], head: Sequence[bytes]) -> set[TouchUp]:
-    """Find where a writer has indented or wrapped another's line, and the commit has that line in its former layout."""
+    r"""Find where a writer has indented or wrapped another's line, and the commit has that line in its former layout.
+
+    Ben has indented Ana's `start()`, and the commit has her line as she wrote it:
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ana, ben = frozenset({Writer(("Ana",))}), frozenset({Writer(("Ben",))})
+    >>> indent = TouchUp(ben, before=(b"start()\n",), after=(b"    start()\n",), earlier=(None,))
+    >>> _uncommitted_layout_changes([Line(b"    start()\n", ana, touch_up=indent)], head=[b"start()\n"]) == {indent}
+    True
+    """
     # The key is who added the line, and who changed its layout.
     by_writers = defaultdict[tuple[Writers, Writers], list[TouchUp]](list)
     for line, touch_up in line_owners.touch_ups(lines):

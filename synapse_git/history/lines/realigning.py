@@ -94,7 +94,13 @@ def _rebased(old: Sequence[Line], gone: Sequence[bytes], removers: Mapping[bytes
 def _still_uncommitted(lines: Sequence[Line]) -> list[Line]:
     """Select the live ``lines``, and the dead ones that a selected line's writer has replaced.
 
-    None of ``lines`` is in HEAD.
+    None of ``lines`` is in HEAD. Ana's first line stays on record here, because Ben's line is built on it:
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ana, ben = frozenset({Writer(("Ana",))}), frozenset({Writer(("Ben",))})
+    >>> lines = [Line(b"f(a)", ana, removed_by=ben), Line(b"f(a, b)", ben), Line(b"g()", ana, removed_by=ben)]
+    >>> [line.text for line in _still_uncommitted(lines)]
+    [b'f(a)', b'f(a, b)']
     """
     kept, adders = [], NOBODY
     for line in reversed(lines):
@@ -105,13 +111,20 @@ def _still_uncommitted(lines: Sequence[Line]) -> list[Line]:
 
 
 def _with_originals(added: Sequence[Line], originals: Sequence[Line]) -> list[Line]:
-    """Merge several writers' ``added`` lines with HEAD's ``originals``, so that each edit follows its original line."""
+    """Merge several writers' ``added`` lines with HEAD's ``originals``, so that each edit follows its original line.
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ana, ben = frozenset({Writer(("Ana",))}), frozenset({Writer(("Ben",))})
+    >>> added = [Line(b"limit = 25", ana), Line(b"print(total, sep)", ben)]
+    >>> [line.text for line in _with_originals(added, [Line(b"limit = 30"), Line(b"print(total, end)")])]
+    [b'limit = 30', b'limit = 25', b'print(total, end)', b'print(total, sep)']
+    """
     result: list[Line] = []
     at_original = at_added = 0
     for original, edit in line_matching.edited_pairs([line.text for line in originals], [line.text for line in added]):
         text, edited = originals[original].text, added[edit]
         if edit + 1 < len(added) and text.rstrip(b",\r\n") == edited.text.rstrip(b",\r\n"):
-            # The line has only gained the comma or line ending that the next line needs. Give it to that line's writer.
+            # `"a": 1` became `"a": 1,` only because Ben added an item below it. Give that change to Ben.
             edited = edited._replace(added_by=added[edit + 1].added_by)
         result += [*originals[at_original:original], *added[at_added:edit], Line(text, NOBODY, edited.added_by), edited]
         at_original, at_added = original + 1, edit + 1
@@ -119,10 +132,16 @@ def _with_originals(added: Sequence[Line], originals: Sequence[Line]) -> list[Li
 
 
 def realigned(lines: list[Line]) -> Written:
-    """Diff the file against HEAD again, if the last write seems to have moved a line of HEAD.
+    r"""Diff the file against HEAD again, if the last write seems to have moved a line of HEAD.
 
-    The diffs of successive writes can record a line of HEAD as removed in one place and added in another, although a
-    direct diff shows it unchanged. Such a line should be nobody's change.
+    The diffs of successive writes can record a line of HEAD as removed in one place and added in another. Here Ana has
+    replaced `save()`, and the last write has put it back below her line. It is HEAD's line again:
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ana = frozenset({Writer(("Ana",))})
+    >>> lines = [Line(b"save()\n", removed_by=ana), Line(b"check()\n", ana), Line(b"save()\n", FRESH)]
+    >>> realigned(lines).lines == [Line(b"check()\n", ana), Line(b"save()\n")]
+    True
     """
     # Search for such lines first. That is cheap, and spares most writes a second diff.
     doubled = _doubled_texts(lines)
@@ -170,7 +189,13 @@ def _undone_by_cancelling(cancelled: Sequence[Line]) -> list[Undone]:
 
 
 def _count_strays(lines: Sequence[Line]) -> int:
-    """Count the lines that are marked as unchanged, although HEAD has them in another function that still exists."""
+    """Count the lines that are marked as unchanged, although HEAD has them in another function that still exists.
+
+    Here `save` has been put between `load` and its body:
+
+    >>> _count_strays([Line(b"def load():"), Line(b"def save():", FRESH), Line(b"  return None")])
+    1
+    """
     in_head = [index for index, line in enumerate(lines) if not line.added_by]
     in_file = [index for index, line in enumerate(lines) if not line.removed_by]
     old_names = definition_diff.enclosing_names(lines[index].text for index in in_head)

@@ -19,6 +19,16 @@ def place_repeated_lines(lines: Sequence[Line], returned: Sequence[Undone]) -> t
     """Give a repeated `FRESH` line its former owners, if it continues a unique line of a change in ``returned``.
 
     Return the lines, and ``returned`` without the lines that were placed.
+
+    `FRESH` marks the lines that the current write has added. Here they are two functions, of which `save` was Ana's:
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ana = frozenset({Writer(("Ana",))})
+    >>> lines = [Line(text, FRESH) for text in (b"def load():", b"  return None", b"def save():", b"  return None")]
+    >>> anas_change = Undone(ana, added=(fingerprint(b"def save():"), fingerprint(b"  return None")))
+    >>> placed, _ = place_repeated_lines(lines, [anas_change])
+    >>> placed[1].added_by == FRESH, placed[3].added_by == ana
+    (True, True)
     """
     if not returned:
         return lines, returned
@@ -43,6 +53,9 @@ def _continuing(block: Sequence[bytes], texts: list[bytes], anchors: dict[bytes,
     """Yield the indexes in ``block`` and in ``texts`` of the lines that follow an anchor in both, or precede it.
 
     ``anchors`` has the index of each line that occurs only once in ``texts``.
+
+    >>> list(_continuing([b"save()", b"end"], [b"load()", b"end", b"save()", b"end"], {b"load()": 0, b"save()": 2}))
+    [(1, 3)]
     """
     for step in (1, -1):
         at = None

@@ -28,7 +28,11 @@ _DECLARATION = re.compile(rb"\s*(?:%b)\s" % b"|".join(sorted(line_matching.DECLA
 
 
 def pair_staying(segments: Sequence[Segment], writer: Writer) -> None:
-    """Pair the lines that only change their layout, so that none is mistaken for an equal line that has moved."""
+    """Pair the lines that only change their layout, so that none is mistaken for an equal line that has moved.
+
+    Say HEAD has `x=1` in one function, and Ana has added `x=1` to another. A formatter makes both `x = 1`. Each new
+    line is paired with the old line in its own hunk, so Ana keeps the line in her function.
+    """
     if not any(segment.old[index].added_by for segment in segments for index in segment.leaving):
         return
     for segment in segments:
@@ -42,7 +46,11 @@ def pair_staying(segments: Sequence[Segment], writer: Writer) -> None:
 
 
 def follow_blocks(segments: Sequence[Segment], writer: Writer) -> None:
-    """Give each line of a block that moves within the file the owners of the line at the same position."""
+    """Give each line of a block that moves within the file the owners of the line at the same position.
+
+    Say Ben moves a function of HEAD in which Ana has added a second `return None`. Only its position in the function
+    tells her line from HEAD's.
+    """
     if len(segments) < 2 or not any(segment.old[at].added_by for segment in segments for at in segment.leaving):
         return
     leaving, arriving, removed, added = [], [], [], []
@@ -58,17 +66,21 @@ def follow_blocks(segments: Sequence[Segment], writer: Writer) -> None:
         if not source.old[at_old].added_by:
             target.of_head.add(at_new)
             target.has_moved_code |= source is not target
-        # The pairing ignores whitespace, even inside strings. A line whose string has changed was not merely moved.
+        # The pairing ignores whitespace, even inside strings. But `sep = " "` to `sep = ""` is more than a move.
         elif line_matching.strings(source.old[at_old].text) == line_matching.strings(target.new[at_new]):
             target.take_over(at_new, source, at_old, writer)
 
 
 def follow_moves(segments: Sequence[Segment], writer: Writer) -> None:
-    """Keep the owners of each uncommitted line that is reindented, or that moves without a block around it."""
+    """Keep the owners of each uncommitted line that is reindented, or that moves without a block around it.
+
+    If Ben puts `if ready:` above Ana's `start()` and indents her line, that line stays hers.
+    """
     leaving = defaultdict[object, list[tuple[Segment, int]]](list)
 
     def key(segment: Segment, text: bytes) -> object:
-        # A blank line or a lone bracket is paired only within its own segment.
+        # A `}` that goes here and a `}` that appears elsewhere are unrelated. So a blank line or a lone bracket is
+        # paired only within its own segment.
         return line_matching.canonical(text) if is_significant(text) else (segment.low, fingerprint(text))
 
     for segment in reversed(segments):

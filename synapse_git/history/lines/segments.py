@@ -123,7 +123,8 @@ class Segment:
     def follow_in_place(self, writer: Writer) -> None:
         """Pair the lines in order, if the hunk has both HEAD's and foreign lines, and changes only their layout.
 
-        The order tells apart equal lines that have different owners.
+        Say Ana has added a second `retry()` below HEAD's, and Ben indents both. Only the order shows that the second
+        new line is hers.
         """
         leaving, arriving = list(self.leaving), list(self.arriving)
         if not self.foreign(writer) or all(self.old[index].added_by for index in leaving):
@@ -164,7 +165,7 @@ class Segment:
     def _is_built_on(self, text: bytes) -> bool:
         """Return true if extending the line ``text`` counts as building on its writer's work.
 
-        A lone bracket counts only if it now closes a line that has words.
+        A lone `)` counts only if a new line with words now ends in it, such as `timeout=3)`.
         """
         if is_significant(text):
             return True
@@ -190,7 +191,10 @@ class Segment:
         return code_items.count_words(self.new) > code_items.count_words(current(self.old))
 
     def has_grown(self, index: int) -> bool:
-        """Return true if the hunk gains words, and the old line at ``index`` is no longer there in one piece."""
+        """Return true if the hunk gains words, and the old line at ``index`` is no longer there in one piece.
+
+        That is so if `send(mail)` becomes the three lines `send(`, `mail, retries=3` and `)`.
+        """
         return self._gains_words() and not line_touch_ups.is_shape_in(self.old[index].text, self.new)
 
     def follow_extensions(self, indexes: Iterable[int]) -> None:
@@ -205,6 +209,9 @@ class Segment:
 
     def follow_formatting(self, writer: Writer, renamed: Sequence[bytes] | None = None) -> None:
         """Keep the owners of lines that were wrapped or joined.
+
+        If Ben wraps Ana's `send(mail, retries)` over several lines, these are hers. If he joins her line with a line of
+        HEAD, the result belongs to both.
 
         If ``renamed`` is given, it is compared in place of the leaving lines. It has their texts with the new names.
         """
@@ -238,7 +245,10 @@ class Segment:
                 self.leaving.pop(index, None)
 
     def follow_renames(self, writer: Writer, is_rename: IsRename) -> None:
-        """Keep the owners of foreign lines in which the agent has only renamed something."""
+        """Keep the owners of foreign lines in which the agent has only renamed something.
+
+        If Ben renames `load` to `read`, Ana's `load(path)` becomes her `read(path)`.
+        """
         if not self.foreign(writer):
             return
         leaving, arriving = list(self.leaving), list(self.arriving)
@@ -254,7 +264,10 @@ class Segment:
                 self.take_over(arriving[at_new], self, leaving[at_old], writer)
 
     def follow_merges(self, writer: Writer) -> None:
-        """Mark lines as edited if they were merged into one, as when a tool combines the imports from one module."""
+        """Mark lines as edited if they were merged into one.
+
+        For example, a tool turns `from m import a` and `from m import b` into `from m import a, b`.
+        """
         if not self.foreign(writer):
             return
         leaving, arriving = list(self.leaving), list(self.arriving)
@@ -308,7 +321,8 @@ class Segment:
     def follow_removed_formatting(self, writer: Writer) -> None:
         """Mark a leaving line as edited if it is a line of HEAD that another writer has only reformatted.
 
-        Removing that line is the writer's own change, and does not undo the other writer's work.
+        Ana has made HEAD's `x=1` into `x = 1`, and Ben deletes the line. That is his own change, and undoes no work of
+        hers.
         """
         revived = set(self._revived.values())
         for index in list(self.leaving):
@@ -461,9 +475,14 @@ class Segment:
 
 
 def _is_new_block(lines: Sequence[Line], removed: Sequence[Line], new: Sequence[bytes], writer: Writer) -> bool:
-    """Return true if ``writer`` adds a block in the place where somebody else has deleted a different block.
+    r"""Return true if ``writer`` adds a block in the place where somebody else has deleted a different block.
 
-    The lines that the two blocks happen to share then do not count as removed lines that come back.
+    Ana has deleted `load`, and Ben adds `save` there. His `return None` is a new line, and does not undo her deletion:
+
+    >>> ana = frozenset({Writer(("Ana",))})
+    >>> removed = [Line(b"def load():\n", removed_by=ana), Line(b"    return None\n", removed_by=ana)]
+    >>> _is_new_block(removed, removed, [b"def save():\n", b"    return None\n"], Writer(("Ben",)))
+    True
     """
     if any(line_order.overlap(line.removed_by, frozenset({writer})) for line in removed):
         return False
@@ -497,7 +516,18 @@ def _revived(line: Line) -> Line:
 
 
 def _may_take_over(line: Line, writer: Writer) -> bool:
-    """Return true if an edit of ``line`` makes the line ``writer``'s. Otherwise it keeps its owners."""
+    """Return true if an edit of ``line`` makes the line ``writer``'s. Otherwise it keeps its owners.
+
+    Ben's edit takes Ana's line over. If the edit was merely made while his command ran, it does so only for a script:
+
+    >>> line = Line(b"limit = 30", added_by=frozenset({Writer(("Ana",))}))
+    >>> _may_take_over(line, Writer(("Ben",)))
+    True
+    >>> _may_take_over(line, Writer(("Ben",), how="probably"))
+    False
+    >>> _may_take_over(line, Writer(("Ben",), how="probably", by_script=True))
+    True
+    """
     # A "doubtful" edit was made by the agent or by the user. In the agent's own line, it may be the user's correction.
     if writer.is_doubtful:
         return any(owner.agents == writer.agents for owner in line.added_by)
@@ -549,9 +579,14 @@ def _is_closing(text: bytes) -> bool:
 
 
 def _without_final_newline_change(old: Sequence[Line], new: Sequence[bytes]) -> Sequence[Line]:
-    """Return ``old`` without the record of a change that only gave a line of HEAD its final newline, or removed it.
+    r"""Return ``old`` without the record of a change that only gave a line of HEAD its final newline, or removed it.
 
     For the next writer who changes that line, it still counts as a line of HEAD.
+
+    >>> ana = frozenset({Writer(("Ana",))})
+    >>> old = [Line(b"main()", removed_by=ana), Line(b"main()\n", added_by=ana)]
+    >>> _without_final_newline_change(old, new=[b"main(args)\n"]) == [Line(b"main()")]
+    True
     """
     for index, (original, line) in enumerate(pairwise(old)):
         is_replaced = original.removed_by and not original.added_by and line.added_by and not line.removed_by

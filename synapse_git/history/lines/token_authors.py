@@ -32,7 +32,12 @@ class LineEdit(NamedTuple):
 
 
 class Authorship:
-    """The tokens that a writer has added in a change, and those that it has removed without a replacement."""
+    """The tokens that a writer has added in a change, and those that it has removed without a replacement.
+
+    >>> before, after = _code((b"get(url, timeout=5)",)), _code((b"get(url, timeout=5, retries=3)",))
+    >>> texts_of(Authorship(before, after).select_added(after, rows=[(0, 0)]))
+    [b'retries', b'=', b'3']
+    """
 
     def __init__(self, before: Sequence[Token], after: Sequence[Token]) -> None:
         self._rows = group_by_row(after)
@@ -68,7 +73,12 @@ class Authorship:
             yield from zip(by_row.get(row, ()), self._rows.get(written_row, ()), strict=True)
 
     def is_taken_back(self, row: int, gained: Counter[bytes]) -> bool:
-        """Return true if the token texts ``gained`` bring back something that the writer has removed in this row."""
+        """Return true if the token texts ``gained`` bring back something that the writer has removed in this row.
+
+        >>> removal = Authorship(_code((b"get(url, timeout=5)",)), _code((b"get(url)",)))
+        >>> removal.is_taken_back(0, gained=Counter([b"timeout", b"=", b"9"]))
+        True
+        """
         return any(place == row and removed <= gained for place, removed in self._removals)
 
 

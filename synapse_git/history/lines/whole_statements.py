@@ -15,7 +15,17 @@ from synapse_git.history.lines.marked_lines import FRESH, Line
 
 
 def kept_together(lines: Sequence[Line]) -> list[Line]:
-    """Reorder the lines of a hunk that was just written. Only removed lines move, and they keep their order."""
+    """Reorder the lines of a hunk that was just written. Only removed lines move, and they keep their order.
+
+    `FRESH` stands for the current writer, who here puts a new call around Ana's line:
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ana = frozenset({Writer(("Ana",))})
+    >>> anas = Line(b"load(path)", added_by=ana, removed_by=FRESH)
+    >>> lines = [Line(b"retry(", FRESH), anas, Line(b"    load(path)", FRESH), Line(b")", FRESH)]
+    >>> [line.text for line in kept_together(lines)]
+    [b'load(path)', b'retry(', b'    load(path)', b')']
+    """
     result: list[Line] = []
     start = 0
     while start < len(lines):

@@ -80,28 +80,51 @@ def merge_base(
         gone = lines[hunk.start : hunk.end]
         is_moved_or_formatted = any(map(is_significant, gone)) and _without_formatting(gone) in new_texts
         is_edited = bool(lost) and _is_edit(gone, hunk.new, lost)
+        # The write put the committed `limit = 30` back in place of `limit = 25`. The base gets `limit = 30`.
         if _is_revert(hunk, reverts):
             base[hunk.start : hunk.end] = hunk.new
+        # The write dropped the uncommitted line `check(cart)`, so the base lacks it too. But if that line was only
+        # moved, or edited into `check(cart, user)`, it stays in the base. `merge` would otherwise add a second call.
         elif not (is_moved_or_formatted or is_edited) and _undoes_uncommitted(hunk, lines, uncommitted):
             del base[hunk.start : hunk.end]
     return b"".join(line_matching.with_ends(base))
 
 
 def _is_revert(hunk: Hunk, reverts: Sequence[Hunk]) -> bool:
-    """Return true if the hunk only brings back lines that an earlier version had at that position."""
+    """Return true if the hunk only brings back lines that an earlier version had at that position.
+
+    >>> to_committed = [Hunk(3, 4, [b"limit = 30"])]
+    >>> _is_revert(Hunk(3, 4, [b"limit = 30"]), to_committed)
+    True
+    >>> _is_revert(Hunk(3, 4, [b"limit = 99"]), to_committed)
+    False
+    """
     return bool(hunk.new) and any(_touch(hunk, revert) and _is_subsequence(hunk.new, revert.new) for revert in reverts)
 
 
 def _is_edit(gone: Sequence[bytes], new: Sequence[bytes], lost: Collection[bytes]) -> bool:
-    """Return true if as many lines are added as removed, and none of them is recorded as lost."""
+    """Return true if as many lines are added as removed, and none of them is recorded as lost.
+
+    >>> _is_edit([b"check(cart)"], [b"check(cart, user)"], lost={fingerprint(b"limit = 25")})
+    True
+    >>> _is_edit([b"limit = 25"], [b"limit = 99"], lost={fingerprint(b"limit = 25")})
+    False
+    """
     texts = map(fingerprint, filter(is_significant, (*gone, *new)))
     return len(gone) == len(new) and not any(text in lost for text in texts)
 
 
 def _undoes_uncommitted(hunk: Hunk, lines: Sequence[bytes], uncommitted: Sequence[Hunk]) -> bool:
-    """Return true if the hunk removes an uncommitted line, or puts back a line whose deletion was uncommitted.
+    r"""Return true if the hunk removes an uncommitted line, or puts back a line whose deletion was uncommitted.
 
-    Among identical lines a hunk can have several equivalent positions, and each position is tried.
+    ``uncommitted`` has the hunks that would take ``lines`` back to the committed version. Here the second `retry()` is
+    uncommitted. The diff says that the write removed the first one, but removing either gives the same text:
+
+    >>> lines, uncommitted = [b"retry()\n", b"retry()\n", b"close()\n"], [Hunk(1, 2, [])]
+    >>> _undoes_uncommitted(Hunk(0, 1, []), lines, uncommitted)
+    True
+    >>> _undoes_uncommitted(Hunk(2, 3, []), lines, uncommitted)
+    False
     """
     arriving = set(filter(is_significant, map(without_end, hunk.new)))
     for position in line_matching.equivalent_hunks(hunk, lines, 0, len(lines)):
@@ -114,7 +137,11 @@ def _undoes_uncommitted(hunk: Hunk, lines: Sequence[bytes], uncommitted: Sequenc
 
 
 def _is_part_of(parts: Sequence[Hunk], whole: Hunk) -> bool:
-    """Return true if the hunk ``whole`` makes all the changes of ``parts``, and perhaps more."""
+    """Return true if the hunk ``whole`` makes all the changes of ``parts``, and perhaps more.
+
+    >>> _is_part_of([Hunk(0, 0, [b"import os"])], whole=Hunk(0, 0, [b"import os", b"import re"]))
+    True
+    """
     if not all(_includes(whole, part) for part in parts):
         return False
     return _is_subsequence([line for part in parts for line in part.new], whole.new)
@@ -123,7 +150,13 @@ def _is_part_of(parts: Sequence[Hunk], whole: Hunk) -> bool:
 def _includes(whole: Hunk, part: Hunk) -> bool:
     """Return true if ``whole`` removes and adds everything that ``part`` does.
 
-    A hunk that replaces a line does not include a hunk that only deletes that line.
+    >>> _includes(whole=Hunk(3, 5, [b"limit = 25", b"check()"]), part=Hunk(3, 4, [b"limit = 25"]))
+    True
+
+    To replace a line is not to delete it:
+
+    >>> _includes(whole=Hunk(3, 4, [b"limit = 25"]), part=Hunk(3, 4, []))
+    False
     """
     if part.start < whole.start or whole.end < part.end or (whole.new and not part.new):
         return False
@@ -151,7 +184,11 @@ def _without_formatting(lines: Iterable[bytes]) -> bytes:
 
 
 def _with_line_ends_of(model: bytes, text: bytes) -> bytes:
-    """Return ``text`` with the line endings of ``model``, if each of the two uses only one kind of line ending."""
+    r"""Return ``text`` with the line endings of ``model``, if each of the two uses only one kind of line ending.
+
+    >>> _with_line_ends_of(model=b"import os\r\n", text=b"import os\nimport re\n")
+    b'import os\r\nimport re\r\n'
+    """
     if b"\r\n" not in text and model.count(b"\r\n") == model.count(b"\n") > 0:
         return text.replace(b"\n", b"\r\n")
     if b"\n" in model and b"\r\n" not in model and text.count(b"\r\n") == text.count(b"\n"):

@@ -1,7 +1,8 @@
 """Run the Git commands that change the repository in such a way that they always finish.
 
-Each "step" is a shell script that undoes its own changes if it fails. It runs in its own process session, so neither
-Ctrl-C nor the death of `land` interrupts it. A worktree is therefore never left in the middle of a rebase.
+Each "step" is a shell script. It runs in its own process session, so neither Ctrl-C nor the death of `land` interrupts
+it. Cleaning up after a failure is up to the script. A rebase can still be left unfinished: `land --rebase` stops at a
+conflict, and `stages.combine` does not undo a rebase if that could reset somebody's edits.
 
 The shell gets the file descriptor of the landing lock as its standard input. It thereby keeps holding the lock, and the
 next `land` waits for the step to end.

@@ -57,8 +57,9 @@ class DependencyFinder:
             return []
         cuts = []
         for path, cut in self._draft.cuts.items():
-            # A version from before the undone changes cannot depend on them, whatever names it uses. `earlier` has the
-            # files that go back to a version which they once had, with the period in which they had it.
+            # If a.py called `total()` before the turn defined it, the undo does not break that call. So a version from
+            # before the undone changes is not checked. `earlier` has the files that go back to a version which they
+            # once had, with the period in which they had it.
             span = self._draft.earlier.get(path)
             is_older = span is not None and span.start <= self._began
             cuts.append(replace(cut, may_depend=not is_older))
@@ -93,7 +94,8 @@ class DependencyFinder:
     def _is_rewind(self) -> bool:
         """Return true if the whole checkout goes back to a state that it once had.
 
-        Nothing in such a state can depend on the undone changes, so no check is needed.
+        That is so if the last turn is undone, and nobody has changed any file since it began. Nothing in such a state
+        can depend on the undone changes, so no check is needed.
         """
         draft = self._draft
         # It is no rewind if only some changes were chosen, or if a file gets a version that it never had.
@@ -133,8 +135,8 @@ class DependencyFinder:
             lines = None if file.path in self._involved else file_cuts.lines_of(self._work, file)
             if lines is None:
                 continue
-            # If only some changes were chosen, the undone writer's changes in this file stay. Relabel them as another
-            # writer's, so that they are checked too.
+            # Only Ana's `def total():` was chosen, and her call of it in this file stays. Relabel her changes here as
+            # another writer's, so that they are checked too.
             has_unchosen_changes = self._draft.is_narrowed and strip(file.owners) != file.owners
             if has_unchosen_changes:
                 lines = hunks.only_at([], lines, strip)

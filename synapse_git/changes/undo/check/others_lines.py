@@ -42,8 +42,8 @@ def obstacles(work: Work, request: UndoRequest, draft: Draft) -> Iterator[KeptCh
             # whoever renamed it.
             lines = file.against(file.renamed_from).lines
         if lines and (target := draft.steps[path].target):
-            # Rewrite the history of each import statement so that it passes through its version in `target`. Imports
-            # are then judged name by name.
+            # Ben added `c` to Ana's `from m import a, b`. Her undo leaves `from m import a, c`, which is not the text
+            # of his line. Rewrite the history as if he had written that text first, so that it is no loss.
             lines = list(import_owners.reorder_through(lines, line_matching.split(target.content or b"")))
         present = [line for line in lines or () if not line.removed_by]
         for number, line in enumerate(present, 1):
@@ -107,7 +107,8 @@ def persons_paths(work: Work, request: UndoRequest, steps: Sequence[UndoStep]) -
                 users_lines.setdefault(step.path, set()).add(fingerprint(line.text))
                 missing[fingerprint(line.text)] += 1
             elif step.target and not line.added_by:
-                # Count HEAD's lines too, so that an equal line from HEAD cannot pass for the user's line.
+                # HEAD has a `return None`, and the user has added another. Count both, so that HEAD's line in the
+                # result cannot pass for the user's.
                 missing[fingerprint(line.text)] += 1
     for path, texts in users_lines.items():
         if any(missing[text] > 0 for text in texts):
@@ -120,9 +121,15 @@ def _may_include_user(owners: Writers) -> bool:
 
 
 def _must_remain(line: Line, request: UndoRequest) -> bool:
-    """Return true if somebody else added the line, so that its text must remain after the undo."""
-    # If the agent has reformatted the line or renamed something in it (a `touch_up`), the undo gives the line its
-    # earlier text. Looking for its current text would wrongly report a loss.
+    """Return true if somebody else added the line, so that its text must remain after the undo.
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ben, undo_ana = frozenset({Writer(("ben",))}), UndoRequest(writer="ana")
+    >>> [_must_remain(line, undo_ana) for line in (Line(b"save()", ben), Line(b"}", ben), Line(b"save()"))]
+    [True, False, False]
+    """
+    # The agent renamed `load` in Ben's line, which is now `read(path)` and has a `touch_up`. The undo makes it
+    # `load(path)` again. Looking for its current text would wrongly report a loss.
     if not line.added_by or line.touch_up or not is_significant(line.text):
         return False
     owners = (owner for owner in line.added_by if request.with_doubtful or not owner.is_doubtful)

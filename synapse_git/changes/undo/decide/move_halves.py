@@ -36,7 +36,11 @@ class MoveHalves:
             self._moves.update(dict.fromkeys(move, move))
 
     def complete(self, chosen: Iterable[Offer]) -> set[Offer]:
-        """Return ``chosen``, together with the other halves of any moves among them."""
+        """Return ``chosen``, together with the other halves of any moves among them.
+
+        Say a function moved from a.py to b.py. Choosing its hunk in b.py, or all of b.py, also chooses its hunk in
+        a.py.
+        """
         result = set(chosen)
         for file in self._files:
             for offer in file.offers:

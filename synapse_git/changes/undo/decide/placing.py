@@ -54,7 +54,8 @@ def draft(work: Work, versions: FileVersions, decisions: Sequence[Decision]) -> 
     for route in routes:
         for path in filter(None, (route.source, route.destination)):
             present[path] = present_version(work, path)
-    # A blocked file keeps its current name, which may block another file. So repeat until no file is blocked.
+    # c.py should become b.py again, and b.py should become a.py. If a new a.py is in the way, b.py stays, and then
+    # blocks c.py. So repeat until no file is blocked.
     while blocked := _blocked(routes, present):
         obstacles += map(_obstacle, blocked)
         routes = [route for route in routes if route not in blocked]
@@ -84,7 +85,7 @@ def _step_at(work: Work, path: str, route: _Route, leaving: _Route | None) -> Un
         step = UndoStep(path, work.store.file(work.worktree, path), MISSING, raw=True, is_committed=step.is_committed)
     is_other_file = route.source not in ("", path) or (leaving is not None and leaving is not route)
     if step.raw and is_other_file:
-        # The lines are those of another file, so they say nothing about what is staged at this path.
+        # The undo moves b.py back to a.py. The lines are those of b.py, and say nothing about what is staged at a.py.
         step = step._replace(lines=None)
     if leaving and leaving.destination not in ("", path):
         step = step._replace(moves_to=leaving.destination)
@@ -92,7 +93,11 @@ def _step_at(work: Work, path: str, route: _Route, leaving: _Route | None) -> Un
 
 
 def _blocked(routes: Sequence[_Route], present: Mapping[str, VersionRef]) -> list[_Route]:
-    """Return the routes that would move a file to a path which another file keeps or gets."""
+    """Return the routes that would move a file to a path which another file keeps or gets.
+
+    If the turn ran `mv a.py b.py`, and somebody has since created a new a.py, the route from b.py to a.py is blocked.
+    Two files that swap their names do not block each other.
+    """
     occupants = Counter(path for path, version in present.items() if version.mode)
     occupants.subtract(route.source for route in routes if route.source)
     occupants.update(route.destination for route in routes if route.destination)

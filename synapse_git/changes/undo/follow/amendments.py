@@ -102,7 +102,15 @@ def _amended(lines: Sequence[Line], new: Sequence[bytes], turn: Writer, rule: _R
 
 
 def _rewritten_by_hooks(present: Sequence[Line], hunk: Hunk, turn: Writer) -> list[bytes]:
-    """Return the old lines of a commit hook's ``hunk``, with only the changes to the turn's lines applied."""
+    """Return the old lines of a commit hook's ``hunk``, with only the changes to the turn's lines applied.
+
+    The hook has changed the quotes in a line of the turn and in a line of HEAD:
+
+    >>> turn = Writer(("turn 1",))
+    >>> present = [Line(b"name = 'ana'", added_by=frozenset({turn})), Line(b"mode = 'fast'")]
+    >>> _rewritten_by_hooks(present, Hunk(0, 2, [b'name = "ana"', b'mode = "fast"']), turn)
+    [b'name = "ana"', b"mode = 'fast'"]
+    """
     old = present[hunk.start : hunk.end]
     # An insertion belongs to the lines around it.
     concerned = old or present[max(hunk.start - 1, 0) : hunk.end + 1]
@@ -119,7 +127,21 @@ def _rewritten_by_hooks(present: Sequence[Line], hunk: Hunk, turn: Writer) -> li
 
 
 def _corrected(present: Sequence[Line], hunk: Hunk, turn: Writer) -> list[bytes]:
-    """Return the old lines of the user's ``hunk``, with only the corrections of the turn's lines applied."""
+    """Return the old lines of the user's ``hunk``, with only the corrections of the turn's lines applied.
+
+    The user has edited a line of the turn and a line of HEAD:
+
+    >>> turn = Writer(("turn 1",))
+    >>> present = [Line(b"limit = 30", added_by=frozenset({turn})), Line(b"print(total, end)")]
+    >>> _corrected(present, Hunk(0, 2, [b"limit = 25", b"print(total, sep)"]), turn)
+    [b'limit = 25', b'print(total, end)']
+
+    A line that the user inserts between two lines of the turn is a correction too:
+
+    >>> present = [Line(b"lock()", added_by=frozenset({turn})), Line(b"save()", added_by=frozenset({turn}))]
+    >>> _corrected(present, Hunk(1, 1, [b"check()"]), turn)
+    [b'check()']
+    """
     old = present[hunk.start : hunk.end]
     # The agents who wrote the lines on both sides of the hunk. Text that the user adds between them is a correction.
     enclosing_agents = line_corrections.enclosing_agents(reversed(present[: hunk.start]), present[hunk.end :])

@@ -41,7 +41,8 @@ class LastWrites(NamedTuple):
 def find(work: Work, path: str, file: FileWork | None, strip: OwnerFilter) -> LastWrites | None:
     """Return the writer's latest consecutive changes of ``path``, or None if somebody else wrote the file last.
 
-    ``file`` is None if the file equals HEAD's version.
+    Say the file was edited by Ana, Ben, Ana and Ana. For Ana, the result has the last two edits, and ``are_all`` is
+    false. For Ben it is None. ``file`` is None if the file equals HEAD's version.
     """
     entries: list[Entry] = []
     chain = _leading_to_now(work, path, file)
@@ -118,7 +119,10 @@ def outdated_version(work: Work, file: FileWork, earlier_path: str, strip: Owner
 
 
 def _leading_to_now(work: Work, path: str, file: FileWork | None) -> Iterator[Entry]:
-    """Yield the changes that led from HEAD's version to the current content, newest first. Skip undone changes."""
+    """Yield the changes that led from HEAD's version to the current content, newest first.
+
+    After "Ana's edit, Ben's edit, undo of Ben's edit", that is only Ana's edit.
+    """
     content = _identity(file.state.copy) if file else None
     at_head = file.state.base if file else None
     for stored in islice(work.store.entries_of(work.worktree, path), _MAX_ENTRIES):

@@ -70,7 +70,12 @@ class Lineage(NamedTuple):
 
     @property
     def lasting_renames(self) -> list[Rename]:
-        """The renames after the last one that `stays_in_head`. A rename and its reversal are both left out."""
+        """The renames after the last one that `stays_in_head`. A rename and its reversal are both left out.
+
+        >>> renames = [Rename("a.py", "b.py", None), Rename("b.py", "c.py", None), Rename("c.py", "b.py", None)]
+        >>> [(rename.old, rename.new) for rename in Lineage([], renames).lasting_renames]
+        [('a.py', 'b.py')]
+        """
         lasting: list[Rename] = []
         reversed_by_call: dict[str, Rename] = {}
         for rename in self.renames:
@@ -98,6 +103,7 @@ class Lineage(NamedTuple):
 
 
 # A "stay" is the time that one file spends at one path: the changes of the path up to and including its next deletion.
+# If a.py is edited, deleted and created again, the path a.py has two stays.
 _Stay = list[FileStep]
 
 
@@ -142,7 +148,8 @@ class Lineages:
         while waiting:
             lineage = waiting.popleft()
             if lineage.entries[0].id in seen:
-                # A commit has renamed an earlier file to this one, so that file's lineage already has these entries.
+                # The turns edited a.py, a pull renamed it to b.py, and the turns then edited b.py. The lineage of a.py
+                # already has the entries of b.py.
                 continue
             lineage, successors = self._by_commits(lineage)
             seen.update(stored.id for stored in lineage.entries)
@@ -155,7 +162,8 @@ class Lineages:
     def _by_commits(self, lineage: Lineage) -> tuple[Lineage, list[Lineage]]:
         """Continue ``lineage`` under a new name wherever its file vanishes without a recorded rename.
 
-        Also return the lineages of other files that have had its old names since.
+        Say a turn edits a.py, and a pull renames it to b.py. The lineage continues at b.py. If a chosen turn then
+        creates a new a.py, that is another file. The lineages of such files are the second result.
         """
         successors = []
         count = last_id = 0
@@ -270,7 +278,11 @@ class Lineages:
         return by_path
 
     def _is_recreated(self, deletion: FileStep, creation: FileStep) -> bool:
-        """Return true if the next file at a path is the deleted file again, and not another that took its name."""
+        """Return true if the next file at a path is the deleted file again, and not another that took its name.
+
+        After `rm a.py`, a new a.py is the same file, unless it arrived by `mv c.py a.py`. After `mv a.py b.py`, a new
+        a.py is the same file only if its content is similar.
+        """
         if _id(creation) in self._deletion_by_creation:
             return False
         was_renamed = _id(deletion) in self._deletion_by_creation.values()
@@ -327,23 +339,25 @@ class Lineages:
         if deletion is None or change.after.mode or not old.mode:
             return None
         is_committed = not all(self.has_same_head(step.stored) for step in (*earlier, change) if step.stored)
-        # HEAD still has the old name, and has changed that file since. So the rename is neither fully committed nor
-        # fully uncommitted.
+        # The turn edited a.py and ran `mv a.py b.py`, and HEAD now has a changed a.py. The rename is neither fully
+        # committed nor fully uncommitted, so it is not followed.
         if is_committed and not self._through_commits and self._is_in_head(deletion.path):
             return None
 
         def may_be_other_half(creation: Stored) -> bool:
-            # A committed turn may have copied the file in one call, and deleted it in another.
+            # A committed turn may have run `cp a.py b.py` in one tool call, and `rm a.py` in another.
             spans_calls = is_committed and self._through_commits and {creation.id, deletion.id} <= self._chosen_ids
             if not self._may_be_rename(creation, deletion, spans_calls=spans_calls and _is_creation(creation.entry)):
                 return False
             if is_committed and self._through_commits:
                 arrival = self._versions.change(creation)
-                # If the entry overwrote an existing file, that file has a history of its own, and is not this one.
+                # `mv a.py b.py` may have overwritten an existing b.py. That file has a history of its own, and is not
+                # this one.
                 return _is_creation(creation.entry) or self._versions.is_same(arrival.before, arrival.after)
             if is_committed:
                 return self._is_in_head(creation.path)
-            # If HEAD never had the old name, a commit of the rename contains only the new name.
+            # The turn created a.py and renamed it to b.py, and b.py was committed. HEAD never had a.py, so that commit
+            # shows only the new name.
             return self.has_same_head(creation) or not self._is_in_head(deletion.path)
 
         # First look for exactly the deleted content. If a rename is committed at once, the history never sees the new
@@ -354,7 +368,8 @@ class Lineages:
             exact = [stored for stored in exact if _is_creation(stored.entry)]
         if exact:
             return min(exact, key=lambda stored: _distance(stored, deletion))
-        # Otherwise look for a new file with similar content. Try files with the same base name first.
+        # The file may have been edited as it moved, so look for a new file with similar content. For src/cart.py, try
+        # lib/cart.py before files with other base names.
         candidates = [stored for stored in self._arrivals if _is_creation(stored.entry) and may_be_other_half(stored)]
         name = deletion.path.rpartition("/")[2]
         candidates.sort(key=lambda stored: (stored.path.rpartition("/")[2] != name, _distance(stored, deletion)))
@@ -392,7 +407,10 @@ class Lineages:
         return index.file_at(self._work.tree, self._head, path) is not None
 
     def has_same_head(self, stored: Stored) -> bool:
-        """Return true if HEAD has the same version of this path as when the change was made."""
+        """Return true if HEAD has the same version of this path as when the change was made.
+
+        ``entry.at_head`` has that version as "MODE BLOB", or is '' if HEAD had no such file.
+        """
         entry = index.file_at(self._work.tree, self._head, stored.path)
         return (stored.entry.at_head or "").partition(" ")[2] == (entry.id if entry else "")
 

@@ -19,7 +19,10 @@ from synapse_git.history.storage.store import Stored
 
 
 def without_redone(versions: FileVersions, turns: ChosenTurns, changes: Sequence[FileStep]) -> list[FileStep]:
-    """Drop each undo that is directly followed by a recovery which reverses it exactly, and drop that recovery."""
+    """Drop each undo that is directly followed by a recovery which reverses it exactly, and drop that recovery.
+
+    The changes "edit, undo, redo" become "edit".
+    """
     result: list[FileStep] = []
     for change in changes:
         follows_undo = bool(result) and _kind(result[-1]) is EntryKind.UNDO
@@ -36,12 +39,12 @@ def without_undone(
 ) -> list[FileStep]:
     """Drop the changes of turns that an earlier undo has reversed exactly, and drop that undo.
 
-    A turn is an agent's work on one prompt. The changes of ``turns``, which are being undone now, are kept. So is any
-    change for which ``may_drop`` returns false.
+    A turn is an agent's work on one prompt. If turn 1 is being undone now, "turn 1, turn 2, undo of turn 2" becomes
+    "turn 1". The changes of ``turns`` themselves are kept. So is any change for which ``may_drop`` returns false.
     """
     result: list[FileStep] = []
-    # A recovery that is still in the list may reverse an undo before it. That undo is needed to work out who wrote each
-    # line, so drop nothing while a recovery lies ahead.
+    # In "turn 2, undo of turn 2, Ben's edit, redo", the redo brings back the lines of turn 2. Without the first two
+    # changes, nothing would show who wrote those lines. So drop nothing while a recovery lies ahead.
     recoveries_ahead = sum(_kind(change) is EntryKind.RECOVERY for change in changes)
     for change in changes:
         recoveries_ahead -= _kind(change) is EntryKind.RECOVERY
@@ -64,7 +67,8 @@ def without_undone(
 def without_stashing(versions: FileVersions, changes: Sequence[FileStep]) -> list[FileStep]:
     """Merge a stash and its pop into one change, or drop both if the file ends up as it was.
 
-    Left separate, they would look like a rename and its reversal.
+    Say a turn runs `git mv a.py b.py`. `git stash` then deletes b.py and restores a.py, and the pop does the opposite.
+    Left separate, they would look like two more renames.
     """
     result: list[FileStep] = []
     stash_at = None

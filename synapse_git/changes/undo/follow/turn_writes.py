@@ -56,7 +56,8 @@ class TurnWrites(NamedTuple):
             # too.
             writes = [write for write in writes if write.result or write.writer in self.turns.writers]
             writes = self._without_absences(first, writes)
-        # Drop the writes that were taken back later, so that each line still belongs to whoever wrote it first.
+        # Say Ben deletes a line of the turn, and his next write puts it back. Drop both writes, so that the line still
+        # belongs to the turn.
         writes = file_versions.without_detours(first, writes, self.turns.writers)
         # Split off what commit hooks or the user's corrections changed in the turns' lines, and attribute it to the
         # turns.
@@ -78,8 +79,7 @@ class TurnWrites(NamedTuple):
     def _undos_and_redos(self, changes: Sequence[FileStep]) -> dict[int, Move]:
         """Map the entry id of each undo that a recovery has reversed to "stash", and that recovery's id to "pop".
 
-        `round_trips` has already dropped the pairs that cancel out exactly. The remaining pairs have other changes
-        between them, and so must be replayed.
+        `round_trips` has already dropped a plain "undo, redo". But "undo, Ben's edit, redo" must be replayed.
         """
         entries = [change.stored for change in changes if change.stored]
         moves: dict[int, Move] = {}

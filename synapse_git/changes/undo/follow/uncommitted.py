@@ -56,7 +56,8 @@ class Uncommitted:
     def changes(self) -> list[FileStep]:
         """Return the file's changes, starting at the turns' first change that may be uncommitted.
 
-        A change from before the file last equalled HEAD's version cannot be uncommitted.
+        Say a turn adds `import os`, commits the whole file, and then adds `os.remove(path)`. The file equalled HEAD's
+        version in between, so only the second change is returned.
         """
         # The history has no state for a file that equals HEAD's version.
         if self._work.store.file(self._work.worktree, self._path) is None or self._came_back_from_commit:
@@ -104,7 +105,8 @@ class Uncommitted:
     def shows_in(self, version: VersionRef, *, since: VersionRef) -> bool:
         """Return true if ``version`` shows any of the turns' changes, compared with ``since``.
 
-        That is, it has gained a line that the turns added, or has lost a line that they removed.
+        If the turns replaced `limit = 30` with `limit = 25`, it is enough that ``version`` has gained `limit = 25`, or
+        has lost `limit = 30`.
         """
         own, is_same = self._chosen_changes, self._versions.is_same
         if is_same(version, since) or is_same(own[0].before, own[-1].after):
@@ -128,8 +130,9 @@ class Uncommitted:
     def _came_back_from_commit(self) -> bool:
         """True if the undo of a later, committed turn has brought back lines of the turns.
 
-        HEAD lacks those lines, so they look uncommitted. But HEAD has the code around them, and taking out only those
-        lines would break that code.
+        Say turn 1 adds a function with the line `limit = 30`, turn 2 makes that `limit = 25`, and both are committed.
+        The undo of turn 2 brings `limit = 30` back. HEAD lacks that line, so it looks like an uncommitted change of
+        turn 1. But HEAD has the rest of the function, and taking out only that line would break it.
         """
         versions, last = self._versions, self._chosen_changes[-1]
         if last.stored is None:
@@ -168,8 +171,8 @@ class Uncommitted:
     def _by_full_replay(self, lines: Sequence[Line]) -> list[Line] | None:
         """Return the lines from a replay that includes the earlier turns, or None if that replay does not fit.
 
-        If a commit has only some of the turns, and the file has equal lines, only such a replay shows which are
-        committed.
+        Say turns 1 and 2 each add a `return None`, and only turn 1 is committed. Only a replay of both turns shows
+        which of the two lines HEAD has.
         """
         if self._lineage.renames or UNDO in line_owners.owners(lines):
             return None
@@ -199,8 +202,8 @@ class Uncommitted:
                 if line.added_by and not line.removed_by:
                     additions += 1
                     committed_additions += is_in_head
-            # A removal is uncommitted if the record has it, or if all the lines that replaced the removed line are
-            # uncommitted.
+            # The turn replaced `limit = 30` with `limit = 25`. If the new line is uncommitted, the removal of the old
+            # line is too. A removal is also uncommitted if the record has it.
             is_uncommitted = additions and not committed_additions
             for line in block:
                 if not line.removed_by or is_uncommitted or line.text.rstrip() in removed:

@@ -41,6 +41,9 @@ from synapse_git.repo.git_objects import GITLINK, TreeEntry
 class _Candidate(NamedTuple):
     """An earlier version that a file might go back to.
 
+    Say Ana has added `check()` to a.py, and the undone writer has moved that line to b.py. The line is in ``moved_out``
+    of a.py, and in ``moved_in`` of b.py.
+
     Attributes:
         owners: who had uncommitted changes in that version.
         code: the fingerprints of that version's lines.
@@ -148,7 +151,8 @@ class WriterVersions:
         if last is None:
             return None
         if file is None:
-            # If the writer destroyed others' changes, it is up to `synapse-git recover` to bring them back.
+            # The file equals HEAD's version, as after the writer's `git restore a.py`. If that destroyed others'
+            # changes (the entry has ``victims``), it is up to `synapse-git recover` to bring them back.
             is_loss = any(entry.victims for entry in last.entries)
             return self._before(path, last.entries) if last.are_all and not is_loss else None
         is_plain_deletion = not file.mode and (is_old_name or not self._strip(file.owned.writers))
@@ -156,7 +160,8 @@ class WriterVersions:
             return self._before_one_piece(file, last)
         for _, touch_up in line_owners.touch_ups(file.owned.lines or ()):
             if touch_up.committed and not self._strip(touch_up.by):
-                # The writer's rename of an identifier has been committed since, and the earlier version lacks it.
+                # The writer renamed `load` to `read` in Ana's uncommitted line, and that rename has been committed
+                # since. The earlier version would call `load` again.
                 return None
         candidate = self._before(path, last.entries) if last.are_all else None
         if candidate and self._was_adopted(file, last.entries[0], candidate):
@@ -166,6 +171,7 @@ class WriterVersions:
     def _before_one_piece(self, file: FileWork, last: LastWrites) -> _Candidate | None:
         """Return the version before ``last``, for a file that cannot be undone line by line.
 
+        Say Ana replaces logo.png, and the writer then overwrites it. The undo restores Ana's picture, and not HEAD's.
         That version may have older changes by the writer. It is accepted because such a file cannot be undone any other
         way.
         """
@@ -256,8 +262,8 @@ class WriterVersions:
             if not run.added_by:
                 newly_removed -= _code(run.texts)
         if returning & newly_removed.keys():
-            # The earlier version would bring back a line that the writer deleted, but that deletion is now somebody
-            # else's.
+            # The writer deleted HEAD's `import re`, and Ben has adopted that deletion. The earlier version would bring
+            # the line back, and so undo a change that is now Ben's.
             return True
         has_lost_owner = not owners_then.issubset(names(file.owned.owners))
         own = _code(line.text for line in lines if line.added_by and not line.removed_by and not strip(line.added_by))
@@ -281,7 +287,8 @@ class WriterVersions:
     def _reverts_others_removal(self, earlier: EarlierVersion, renamed: FileWork) -> bool:
         """Return true if the ``earlier`` version of the old name would bring back a line that somebody else removed.
 
-        After two renames, the entries of the first and the last name do not show what was done in between.
+        Say the writer renames a.py to b.py, Ben deletes `import re` there, and the writer renames b.py to c.py. The
+        entries of a.py and c.py do not show Ben's edit, but the earlier a.py still has `import re`.
         """
         by_owners = self._by_owners(renamed)
         if by_owners is None or renamed.origin is None:
@@ -334,11 +341,13 @@ class WriterVersions:
             lost = candidate.moved_in - returning
             unexplained = candidate.moved_out - leaving
             if unexplained & staying:
-                # The returning lines also stay in another file, so they would exist twice.
+                # The writer moved Ana's `check()` from this file to b.py, which cannot go back. Her line would exist
+                # twice.
                 halves.add(path)
             elif lost and unexplained:
                 # The writer has edited the others' lines within this file, and has not moved them.
                 continue
+            # The writer moved Ana's `check()` into this file from a.py, which cannot go back. Her line would be lost.
             elif lost:
                 halves.add(path)
             elif unexplained and path not in undisturbed:

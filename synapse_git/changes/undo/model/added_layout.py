@@ -22,9 +22,17 @@ from synapse_git.history.lines.writers import NOBODY, Writers
 
 
 def given_to_turns(lines: Sequence[Line], strip: OwnerFilter, written: bytes) -> list[Line]:
-    """Return ``lines``, with the layout that a formatter added to the turns' lines attributed to the turns.
+    r"""Return ``lines``, with the layout that a formatter added to the turns' lines attributed to the turns.
 
-    Only owners change. ``written`` is the file as the turns left it, before anybody else wrote to it.
+    Only owners change. ``written`` is the file as the turns left it, before anybody else wrote to it. Here a turn has
+    added `main`, and a formatter has put a blank line above it:
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> turn, formatter = frozenset({Writer(("turn 1",))}), frozenset({Writer(("formatter",))})
+    >>> lines = [Line(b"import os\n"), Line(b"\n", added_by=formatter), Line(b"def main(): ...\n", added_by=turn)]
+    >>> _, blank, _ = given_to_turns(lines, lambda owners: owners - turn, written=b"import os\ndef main(): ...\n")
+    >>> blank.added_by == turn
+    True
     """
     result = list(lines)
     if not strip(line_owners.owners(lines)):
@@ -34,6 +42,8 @@ def given_to_turns(lines: Sequence[Line], strip: OwnerFilter, written: bytes) ->
         block = lines[indexes.start : indexes.stop]
         owners = line_owners.owners(block)
         turns = owners - strip(owners)
+        # HEAD has `total(a,` and `c)`. The turn put the line `b,` between them, and a formatter joined all three into
+        # `total(a, b, c)`. That line has two owners, and could not be undone. So give the whole block to the turn.
         if sharers(block, strip) and _is_only_rewrapped(block, written):
             block = [_owned_by(line, turns) for line in block]
         elif turns:
@@ -43,7 +53,16 @@ def given_to_turns(lines: Sequence[Line], strip: OwnerFilter, written: bytes) ->
 
 
 def with_new_indentation(lines: Sequence[Line], strip: OwnerFilter) -> list[Line]:
-    """If somebody has reindented the whole file, reindent the lines that the undo brings back in the same way."""
+    r"""If somebody has reindented the whole file, reindent the lines that the undo brings back in the same way.
+
+    Here the turn has deleted `log()`, and Ben has then replaced tabs with spaces:
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> turn, ben = frozenset({Writer(("turn 1",))}), frozenset({Writer(("Ben",))})
+    >>> lines = [Line(b"\tlog()", removed_by=turn), Line(b"\trun()", removed_by=ben), Line(b"  run()", added_by=ben)]
+    >>> [line.text for line in with_new_indentation(lines, lambda owners: owners - turn) if line.removed_by == turn]
+    [b'  log()']
+    """
     if not strip(line_owners.owners(lines)):
         return list(lines)
     example_lines = _reindented(lines, strip)
@@ -63,7 +82,8 @@ def with_new_indentation(lines: Sequence[Line], strip: OwnerFilter) -> list[Line
 def _reindented(lines: Sequence[Line], strip: OwnerFilter) -> dict[bytes, Line]:
     """Map each indentation that others have replaced to a line that has the new indentation.
 
-    An indentation is included only if it was replaced by the same new one everywhere.
+    If `<tab>run()` became `<2 spaces>run()`, the tab maps to that new line. The tab is left out if another line still
+    has it, or got four spaces instead: the file then has no single new style.
     """
     old = [line for line in lines if not line.added_by and strip(line.removed_by)]
     new = [line for line in lines if strip(line.added_by) and not line.removed_by]
@@ -82,7 +102,10 @@ def _reindented(lines: Sequence[Line], strip: OwnerFilter) -> dict[bytes, Line]:
 
 
 def sharers(lines: Sequence[Line], strip: OwnerFilter) -> Writers:
-    """Return the others who own a line together with the turns, as after joining it with a line of their own."""
+    """Return the others who own a line together with the turns.
+
+    A line gets two owners if a formatter joins the turn's `b,` with HEAD's `total(a,` and `c)`.
+    """
     co_owners = NOBODY
     for line in lines:
         others = strip(line.added_by)
@@ -92,9 +115,23 @@ def sharers(lines: Sequence[Line], strip: OwnerFilter) -> Writers:
 
 
 def _is_only_rewrapped(block: Sequence[Line], written: bytes) -> bool:
-    """Return true if the block has the text that the turns wrote, apart from how its lines are wrapped.
+    r"""Return true if the block has the text that the turns wrote, apart from how its lines are wrapped.
 
-    The block must also have the same indentation as the lines that the undo would bring back.
+    The turn added the line `b,` to a call. The call was then joined into one line, the second time with a new argument:
+
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> others = frozenset({Writer(("Ben",))})
+    >>> in_head = [Line(b"total(a,\n", removed_by=others), Line(b"  c)\n", removed_by=others)]
+    >>> written = b"total(a,\n  b,\n  c)\n"
+    >>> _is_only_rewrapped([*in_head, Line(b"total(a, b, c)\n", added_by=others)], written)
+    True
+    >>> _is_only_rewrapped([*in_head, Line(b"total(a, b, c, d)\n", added_by=others)], written)
+    False
+
+    If the call was also indented, the undo would bring HEAD's lines back at the wrong depth:
+
+    >>> _is_only_rewrapped([*in_head, Line(b"    total(a, b, c)\n", added_by=others)], written)
+    False
     """
     now = b"".join(line_owners.current(block))
     earlier = b"".join(line.text for line in block if not line.added_by)
@@ -112,18 +149,21 @@ def _owned_by(line: Line, turns: Writers) -> Line:
 def _with_blank_lines(block: Sequence[Line], turns: Writers) -> list[Line]:
     """Attribute to the turns the blank lines that others have added next to the turns' lines.
 
-    Blank lines that are also next to another writer's new text keep their owner.
-
-    >>> from synapse_git.history.lines.writers import PERSON, Writer
-    >>> turn = frozenset({Writer(("turn 1",))})
-    >>> block = [Line(b"import os", turn), Line(b"", frozenset({PERSON}))]
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> turn, ben = frozenset({Writer(("turn 1",))}), frozenset({Writer(("Ben",))})
+    >>> block = [Line(b"import os", added_by=turn), Line(b"", added_by=ben)]
     >>> _with_blank_lines(block, turn)[1].added_by == turn
+    True
+
+    If Ben has also added code below the blank line, the blank line stays his:
+
+    >>> _with_blank_lines([*block, Line(b"LIMIT = 3", added_by=ben)], turn)[1].added_by == ben
     True
     """
     earlier_texts = {unwrapped(line.text) for line in block if not line.added_by}
     if any(not line.added_by and not line.text.strip() and line.removed_by - turns for line in block):
-        # Somebody else has removed an older blank line here. The new blank lines may be the older ones, with other line
-        # endings or without trailing spaces.
+        # HEAD has a blank line with trailing spaces, and a formatter has replaced it with an empty line. If that line
+        # went with the turn, the undo would leave no blank line here at all.
         return list(block)
     present = [index for index, line in enumerate(block) if not line.removed_by]
 
