@@ -44,7 +44,8 @@ def is_added_to_own_code(change: LineEdit, row: int, added: Texts) -> bool:
     # ``wholly_own`` has the tokens of the statements, brackets and strings that the writer has begun.
     own_tokens = {token for token in authorship.wholly_own if token.row < row}
 
-    # The writer must have begun the chain. Two agents may each add links to a chain that is already committed.
+    # Ana wrote `rows = query()` and `.filter(a)` below it, and Ben inserts `.limit(5)`. That adds to her code. It would
+    # not if `rows = query()` were committed: two agents may each add links to such a chain.
     if is_link and any(_may_begin_chain(change.written[token.row], inserted[0]) for token in own_tokens):
         return True
     # A parenthesis that only wraps a long expression has no token. Use the first token of its line to tell who wrote
@@ -68,7 +69,13 @@ def _enclosing_parenthesis_row(texts: Texts, row: int) -> int | None:
 
 
 def _is_link(above: bytes, text: bytes) -> bool:
-    """Return true if ``text`` continues the expression in the line ``above``."""
+    """Return true if ``text`` continues the expression in the line ``above``.
+
+    >>> _is_link(b"rows = query()", b"    .limit(5)"), _is_link(b"if (ready &&", b"    fresh")
+    (True, True)
+    >>> _is_link(b"rows = query()", b"print(rows)")
+    False
+    """
     # A line that ends with `).` is either part of a method chain in Go, or the end of a sentence in a docstring.
     if above.endswith(b")."):
         return re.match(rb"\s*\w+\(", text) is not None

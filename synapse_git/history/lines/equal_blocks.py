@@ -52,7 +52,11 @@ class _Block(NamedTuple):
 
 
 def changed_rows(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[range, range]]:
-    """Yield the rows in ``old`` and the rows in ``new`` of each hunk that changes more than layout."""
+    """Yield the rows in ``old`` and the rows in ``new`` of each hunk that changes more than layout.
+
+    >>> list(changed_rows([b"x=1", b"save()"], [b"x = 1", b"check()", b"save()"]))
+    [(range(1, 1), range(1, 2))]
+    """
     old_code = [fingerprint(text) + b"\n" for text in old]
     new_code = [fingerprint(text) + b"\n" for text in new]
     shift = 0
@@ -164,7 +168,11 @@ def _blocks(old: _Side, new: _Side, min_lines: int) -> Iterator[_Block]:
 
 
 def _weight(text: bytes) -> int:
-    """Return how many lines ``text`` counts as in a block."""
+    """Return how many lines ``text`` counts as in a block.
+
+    >>> [_weight(text) for text in (b"def total():", b"return price", b"import os", b"}")]
+    [2, 1, 0, 0]
+    """
     if not is_significant(text) or is_import(text):
         return 0
     return 2 if defined_name(text) else 1

@@ -67,8 +67,8 @@ def _separated_group(group: Sequence[Line], touch_up: TouchUp, is_separate: IsSe
     Earlier touch-ups are separated too.
     """
     if touch_up.renames() and not is_separate(group[0], touch_up):
-        # This rename is to stay part of the lines. Then no earlier touch-up can be separated either, because every
-        # earlier text has the old name.
+        # Ben indented Ana's `f(a)`, and Cy renamed `a` to `b`. If Cy's rename stays part of the line, Ben's change
+        # cannot be separated either: the text before it has the old name.
         return group
     texts = _with_ending_of(group[-1].text, touch_up)
     # Rebuild the lines as they were before this touch-up, each with the touch-up that it had then.
@@ -81,7 +81,7 @@ def _separated_group(group: Sequence[Line], touch_up: TouchUp, is_separate: IsSe
     original_lines = [line._replace(removed_by=renamers) for line in earlier if line.added_by == group[0].added_by]
     renamed_lines = [Line(line.text, renamers) for line in group]
     if not overlap(touch_up.by, renamers):
-        # A third writer has touched up the renamed lines. Keep that touch-up on the renamer's lines.
+        # Ben renamed `a` in Ana's line, and Cy then indented it. The line is now Ben's, and keeps Cy's touch-up.
         renamed_lines[0] = renamed_lines[0]._replace(touch_up=replace(touch_up, earlier=(None,) * len(touch_up.before)))
     return [*original_lines, *renamed_lines]
 
@@ -107,7 +107,11 @@ def _without_crossings(lines: Sequence[Line], crossed: set[tuple[Writers, Writer
 
 
 def _with_ending_of(last: bytes, touch_up: TouchUp) -> Sequence[bytes]:
-    """Return ``touch_up.before``, with any comma or line ending that the last line (now ``last``) has gained."""
+    """Return ``touch_up.before``, with any comma or line ending that the last line (now ``last``) has gained.
+
+    >>> _with_ending_of(b"f(b),", TouchUp(NOBODY, before=(b"f(a)",), after=(b"f(b)",), earlier=(None,)))
+    [b'f(a),']
+    """
     if last == touch_up.after[-1]:
         return touch_up.before
     ending = last[len(last.rstrip(b",\r\n")) :]

@@ -133,7 +133,11 @@ def is_keyword_swap(swap: Swap) -> bool:
 
 
 def repeated_swaps(changes: Iterable[tuple[bytes, bytes]]) -> set[Swap]:
-    """Return the swaps that occur more than once in ``changes``, which are pairs of an old and a new line."""
+    """Return the swaps that occur more than once in ``changes``, which are pairs of an old and a new line.
+
+    >>> repeated_swaps([(b"load(a)", b"read(a)"), (b"load(b)", b"read(b)"), (b"min(a)", b"max(a)")])
+    {Swap(old=b'load', new=b'read')}
+    """
     counts = Counter[Swap]()
     for old, new in changes:
         if touch_up_key(old) == touch_up_key(new):
@@ -226,6 +230,9 @@ def _closest(
     """Pair the old and new lines of one shape, when there are more of them on one side than on the other.
 
     The pairs with the fewest swaps are chosen first.
+
+    >>> list(_closest([b"load(path)"], [b"save(url)", b"read(path)"], old_indexes=[0], new_indexes=[0, 1]))
+    [(0, 1)]
     """
     slack = min(abs(len(old_indexes) - len(new_indexes)), _MAX_CANDIDATES)
     distances = (

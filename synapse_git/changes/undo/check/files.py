@@ -42,7 +42,8 @@ def unconverted(work: Work, draft: Draft) -> Iterator[KeptChange]:
 def with_hidden_content(work: Work, draft: Draft) -> Iterator[KeptChange]:
     """Report the files that would lose content which their clean filter keeps out of Git.
 
-    While Git considers a file unchanged, the history makes no copy of it. So nobody knows who wrote its hidden content.
+    Say a filter strips the outputs of a notebook. While only the outputs change, Git considers the file unchanged, and
+    the history makes no copy of it. Restoring Git's version would lose the outputs, and nobody knows who wrote them.
     """
     # `is_from_git` means that a version was read from Git, and so lacks what a clean filter strips.
     from_git = {part.path for part in draft.parts if part.is_from_git and part.path in draft.steps}

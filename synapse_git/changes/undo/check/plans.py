@@ -73,8 +73,8 @@ def check(work: Work, choice: Choice, draft: Draft) -> Plan:
     with_markers = files.with_returning_markers(work, draft)
     if not request.force:
         obstacles += _losses(work, choice, draft)
-        # Do not bring back the markers of a conflict that has been resolved, unless the file already had them when the
-        # turns began.
+        # A turn merged a branch and resolved a conflict, so its undo would put `<<<<<<<` back into the file. Leave such
+        # a file alone, unless it already had the markers when the turns began.
         resolved = list(files.resolved(work, with_markers - _as_the_turns_found_them(choice, draft)))
         draft = draft.without(kept_change.path for kept_change in resolved)
         if request.committed:

@@ -1,7 +1,7 @@
 """Find the history entries whose writer is out of date because of `synapse-git adopt`.
 
-That command gives uncommitted lines to another owner. It does not update the entries that recorded the changes, so
-these still name the old writer. An undo that reads the entries has to correct for that.
+Say claude-1 adds a line, and that command then gives its uncommitted lines to claude-2. The line is now claude-2's, but
+the entry that recorded the edit still names claude-1. An undo that reads the entries has to correct for that.
 """
 
 from __future__ import annotations

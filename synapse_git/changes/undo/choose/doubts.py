@@ -41,6 +41,12 @@ def blocking(obstacles: Sequence[KeptChange], staying: Sequence[KeptChange]) -> 
     """Return all doubtful changes in ``staying`` if one of them is an obstacle to the undo, or else nothing.
 
     The refusal lists them, to show everything that ``--with-doubtful`` would take out.
+
+    >>> staying = [KeptChange("a.go", "doubtful", ["ana or you"]), KeptChange("b.go", "doubtful", ["ana or you"])]
+    >>> [change.path for change in blocking([KeptChange("a.go", "built_on", ["ana or you"])], staying)]
+    ['a.go', 'b.go']
+    >>> blocking([KeptChange("a.go", "built_on", ["ben"])], staying)
+    []
     """
     doubtful = [kept_change for kept_change in staying if kept_change.why == "doubtful"]
     obstacle_writers: set[str] = set()

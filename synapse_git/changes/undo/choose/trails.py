@@ -48,7 +48,10 @@ class Trail(NamedTuple):
 
     @property
     def is_round_trip(self) -> bool:
-        """True if the changes to undo have left the path as it was before them, and nobody else has changed it."""
+        """True if the changes to undo have left the path as it was before them, and nobody else has changed it.
+
+        For example, a turn runs `mv a.py b.py`, and later `mv b.py a.py`.
+        """
         first, last = self.own[0], self.own[-1]
         if self.others or first.at_head != last.at_head:
             return False

@@ -51,7 +51,8 @@ def of(work: Work, draft: Draft, strip: OwnerFilter, writers: Writers) -> Iterat
 def with_renames_linked(work: Work, draft: Draft) -> Draft:
     """Link the two steps that undo a rename, for each file that only one writer has changed.
 
-    The line owners show such a rename as a deleted file and an unrelated new file.
+    After `mv a.py b.py`, the line owners show a deleted a.py and an unrelated new b.py. The step for b.py gets
+    ``moves_to="a.py"``, so that the user is offered one rename.
     """
     linked = dict(draft.steps)
     old_names = {step.moves_to for step in draft.steps.values()}
@@ -103,7 +104,8 @@ class FileOffers:
         self._target = _target(work, self._content_step)
         is_replaced = not step.moves_to and any(other.moves_to == self.path for other in draft.steps.values())
         if is_replaced:
-            # Another file gets this file's name.
+            # The turn ran `mv a.py b.py`, and then created a new a.py. The undo gives that name back to b.py, so for
+            # the new file it is a deletion.
             self._target = MISSING
         # The content of an ignored file is never shown.
         is_ignored = bool(step.state and step.state.ignored)
@@ -125,7 +127,10 @@ class FileOffers:
 
     @property
     def has_overwritten_lines(self) -> bool:
-        """True if somebody else has removed lines that the undone writer had added."""
+        """True if somebody else has removed lines that the undone writer had added.
+
+        For example, the writer added `limit = 30`, and Ben has made it `limit = 25`.
+        """
         for line in self._lines:
             if line.added_by and not self._strip(line.added_by) and self._strip(line.removed_by):
                 return True

@@ -25,7 +25,9 @@ from synapse_git.history.storage.store import Stored
 def _overwritten(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) -> dict[str, list[Stored]]:
     """Return, by path, the history of each ignored file that the turns overwrote and had not created themselves.
 
-    Each history begins with the first entry in which the turns took something out of the file.
+    A turn that overwrites the user's `.env` counts. A turn that creates `.env` and then rewrites it does not, unless
+    somebody else wrote the file in between. Each history begins with the first entry in which the turns took something
+    out of the file.
     """
     first_ids: dict[str, int] = {}
     # For each file that the turns created, the id of their latest entry, as long as nobody else wrote in between.
@@ -80,7 +82,7 @@ def added_to(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], draft:
             continue
         only_turns_wrote = all(chosen.includes(stored) or _is_undo_or_undone(stored, history) for stored in history)
         is_state_known = state.ignored if state else not os.path.lexists(work.tree.full(path))
-        # A database must be restored together with its log, and only `synapse-git recover` does that.
+        # An earlier app.db beside today's app.db-wal would be corrupt. Only `synapse-git recover` restores both.
         lost = versions.before(work.store, work.tree.root, history[0])
         logged_at = databases.logged_at(work.store, lost, max(chosen.start, earlier.at))
         has_log = logged_at or databases.standing_logs(lost.full)
@@ -132,6 +134,6 @@ def _destroys(entry: Entry) -> bool:
         # The file changed while a background job ran. The user may have saved it, as with `.env` while a dev server
         # runs.
         return False
-    # It is not enough that the file changed during the agent's command. If the file is a database, a running server may
-    # have written its own data there at the same time.
+    # A server may write its own data to dev.db while the agent runs `make`. The writer is then only a guess. So restore
+    # the file only if it was removed, if somebody's changes were lost (``victims``), or if the writer is certain.
     return entry.kind is not EntryKind.UNDO and (entry.removal or bool(entry.victims) or not entry.writer.is_guess)

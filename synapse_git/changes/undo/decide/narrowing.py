@@ -27,7 +27,10 @@ _Chosen = Mapping[str, Sequence[Offer]]
 
 
 def other_ends(files: Sequence[FileOffers], request: UndoRequest) -> set[str]:
-    """Return the paths outside ``request`` that have the other half of a moved block which the request chooses."""
+    """Return the paths outside ``request`` that have the other half of a moved block which the request chooses.
+
+    Say a function moved from a.py to b.py, and the request names only its lines in b.py. The result is a.py.
+    """
     named = [file for file in files if matches(file.path, request.pathspecs)]
     halves = MoveHalves(files).complete(_in_ranges(named, request.lines))
     return {offer.path for offer in halves} - {file.path for file in named}
@@ -82,8 +85,8 @@ def _without_unchosen_obstacles(draft: Draft, chosen: _Chosen) -> Draft:
 
 def _with_chosen_steps(files: Sequence[FileOffers], chosen: _Chosen, partial: Collection[str], draft: Draft) -> Draft:
     """Replace the steps of the ``partial`` files with ones that undo only the chosen changes."""
-    # This also drops the steps of files that exchange a name with a partial file. If such a file was chosen, it becomes
-    # an obstacle below.
+    # Say a.py and b.py swapped their names, and only a hunk of a.py is chosen. That file keeps its name, so this drops
+    # the step of b.py too. If b.py was chosen, it becomes an obstacle below.
     draft = draft.without(partial)
     steps, cuts, obstacles = dict(draft.steps), dict(draft.cuts), list(draft.obstacles)
     for file in files:
@@ -98,8 +101,8 @@ def _with_chosen_steps(files: Sequence[FileOffers], chosen: _Chosen, partial: Co
 def _is_fully_chosen(file: FileOffers, chosen: Sequence[Offer], request: UndoRequest, unnamed: Collection[str]) -> bool:
     """Return true if all of the file is chosen, so that its step in the draft can be used as it is."""
     is_by_hunk = request.changes or file.path in unnamed or any(lines.path == file.path for lines in request.lines)
-    # Where somebody has overwritten the writer's lines, the full undo can have a conflict but no hunk. Choosing all
-    # hunks does not choose that place.
+    # The writer added `limit = 30`, and Ben has made it `limit = 25`. The full undo can have a conflict there, but no
+    # hunk. Choosing all hunks does not choose that place.
     if is_by_hunk and file.has_overwritten_lines:
         return file.whole in chosen
     return file.whole in chosen or chosen == file.offers
@@ -130,7 +133,10 @@ def _parts_by_id(files: Sequence[FileOffers], moves: MoveHalves, ids: Sequence[s
 def _parts_of_new_files(
     files: Sequence[FileOffers], moves: MoveHalves, ranges: Sequence[LineRange]
 ) -> dict[LineRange, Offer]:
-    """Return an offer for each range that covers only a part of a new file, since such a file has no hunks."""
+    """Return an offer for each range that covers only a part of a new file, since such a file has no hunks.
+
+    For the lines 3-5 of a new file with ten lines, the offer takes out those three lines and keeps the file.
+    """
     whole_files = {file.path: moves.labelled(file.whole) for file in files if file.whole}
     parts = {}
     for lines in ranges:

@@ -28,8 +28,8 @@ def find(work: Work, versions: FileVersions, choice: Choice, turns: ChosenTurns)
     entries = _chosen_entries(work, turns, with_committed=request.committed)
     # A `Lineage` is one file's history across its renames. `request.committed` asks to undo committed changes too.
     follower = Lineages(work, versions, turns, entries, through_commits=request.committed)
-    # Start each replay at the earlier turns that have been undone since. Otherwise, if the chosen turns had removed or
-    # moved a line of such a turn, this undo would bring that line back.
+    # Turn 1 added `debug()`, turn 2 removed it, and turn 1 was undone. The undo of turn 2 must not bring `debug()`
+    # back. So start each replay at the earlier turns that have been undone since.
     first_ids: dict[str, int] = {}
     for stored in (*filter(follower.has_same_head, turns.undone_entries()), *entries):
         first_ids.setdefault(stored.path, stored.id)

@@ -47,11 +47,11 @@ class MovedEntries:
         self._head = refs.head(work.tree.git_dir)
         self._result = cache(self._read_result)
         self._lines = cache(self._diff_result)
-        # If a file was moved away and back, the undo need not write it. But only one of the two moves may be staged, so
-        # its entry is checked too.
+        # After `git mv a.py b.py` and a plain `mv b.py a.py`, the undo need not write a.py. But the first move is still
+        # staged, so its entry is checked too.
         self._paths = {*targets, *(path for path, trail in trails.items() if trail.is_round_trip)}
-        # If a file had a name only during one tool call, the history never saw that name. The index may still have it,
-        # so also check all entries whose files are missing.
+        # After `git mv a.py tmp.py && mv tmp.py b.py` in one tool call, the history never saw tmp.py. The index still
+        # has it, so also check all entries whose files are missing.
         without_file = map(repo_paths.from_bytes, real.git("ls-files", "--deleted", "-z").split(b"\0")[:-1])
         self._staged = real.entries({*self._paths, *without_file})
 
@@ -93,8 +93,8 @@ class MovedEntries:
         for change in self._trails[path].own:
             if not change.after.mode:
                 return True
-            # If one tool call deleted the file and created another in its place, no deletion is recorded. That case
-            # shows only in the content, which then lacks the earlier lines.
+            # `git mv a.py b.py && echo pass > a.py` in one tool call records no deletion of a.py. That case shows only
+            # in the content, which then lacks the earlier lines.
             content = self._work.store.blobs.get(change.after.blob) if change.after.blob else None
             if content is not None and not same_file.has_part(earlier, line_matching.split(content)):
                 return True
@@ -131,7 +131,10 @@ class MovedEntries:
         return changed[:_MAX_CANDIDATES]
 
     def _is_undone_version(self, entry: TreeEntry, path: str) -> bool:
-        """Return true if the undone changes of this path cancel out, but the entry has one of their versions."""
+        """Return true if the undone changes of this path cancel out, but the entry has one of their versions.
+
+        For example, a turn creates notes.txt, stages it, and deletes it again.
+        """
         trail = self._trails.get(path)
         if trail is None or not trail.is_round_trip:
             return False
@@ -140,7 +143,11 @@ class MovedEntries:
         return any(has_content(TreeEntry(0, blob), content) for blob in blobs)
 
     def _fits(self, entry: TreeEntry, path: str) -> bool:
-        """Return true if the entry is HEAD's version of the file plus none, some or all of the changes that stay."""
+        """Return true if the entry is HEAD's version of the file plus none, some or all of the changes that stay.
+
+        Say Ana has added `import os`, Ben has added `import re`, and Ana is undone. An entry with only `import re`
+        fits. An entry with `import os` does not.
+        """
         in_head = self._in_head(path)
         if entry == in_head:
             return True

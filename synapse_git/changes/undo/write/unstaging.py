@@ -94,11 +94,13 @@ class Unstaging:
                 if step.is_committed:
                     contents |= self._without_uncommitted(step, file, entry)
                 elif entry is None:
-                    # A staged deletion counts as the writer's only if the file is gone from the worktree too.
+                    # After `git rm a.py`, the file is gone from the worktree too, and its entry comes back. After
+                    # `git rm --cached a.py`, the file is still there, and the staged deletion stays.
                     if not file.mode:
                         entries[step.path] = file.base
                 elif file.mode and (step.path not in modified or _is_same(entry, file)):
-                    # The file was staged as a whole. Reset its entry for now: `end` stages what the undo leaves.
+                    # `git add a.py` staged both Ana's and Ben's lines, and Ana is undone. Reset the entry for now:
+                    # `end` stages the file again, with Ben's lines.
                     entries[step.path] = file.base
                     self._fully_staged.add(step.path)
                 elif rest := self._staged_remainder(step, file, entry):
@@ -168,8 +170,10 @@ class Unstaging:
     def _staged_remainder(self, step: UndoStep, file: FileWork, entry: TreeEntry) -> Blob | None:
         """Return what remains of a staged version once the undone changes are taken out.
 
-        This is for a staged version that differs from the worktree's file. Return None if the entry should stay as it
-        is, and a `Blob` without content if it should be reset to HEAD.
+        This is for a staged version that differs from the worktree's file. Say Ana's `import os` and Ben's `import re`
+        were staged, and Ben has then added `import sys`. After Ana's undo, only `import re` is staged.
+
+        Return None if the entry should stay as it is, and a `Blob` without content if it should be reset to HEAD.
         """
         content = self._work.tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES)
         if content is None:
@@ -189,7 +193,8 @@ class Unstaging:
             rest = Blob(0, None)
         else:
             return None
-        # Back up the staged version if it has a line that is neither in the remainder nor in the file.
+        # The staged version may have a line that is neither in the remainder nor in the file, as when a binary file was
+        # staged and then overwritten. Only the index has that content, so back it up.
         elsewhere = {*line_matching.split(rest.content or b""), *line_matching.split(file.content or b"")}
         if not elsewhere.issuperset(line_matching.split(content)):
             in_worktree_form = worktree_files.checked_out(self._work.tree, {step.path: Blob(entry.mode, content)})[
