@@ -104,7 +104,11 @@ def open_parenthesis_row(texts: Sequence[bytes]) -> int | None:
 
 
 def split_comment(text: bytes) -> tuple[bytes, bytes]:
-    """Split a line into its code and its comments."""
+    """Split a line into its code and its comments.
+
+    >>> split_comment(b"half = n // 2")[1], split_comment(b"run(); // twice")[1]
+    (b'', b' // twice')
+    """
     comments = [comment for comment, _ in re.findall(_TOKEN, text) if comment]
     for comment in comments:
         text = text.replace(comment, b" ")
@@ -190,5 +194,9 @@ class _Reader:
 
 
 def _ends_with_layout_bracket(text: bytes) -> bool:
-    """Return true if the line opens a block of statements, or a parenthesis that only wraps a long expression."""
+    """Return true if the line opens a block of statements, or a parenthesis that only wraps a long expression.
+
+    >>> [_ends_with_layout_bracket(text) for text in (b"if (ready) {", b"total = (", b"total(", b"prices = {")]
+    [True, True, False, False]
+    """
     return text.rstrip().endswith(b" (") or re.search(_OPENS_BLOCK, text) is not None

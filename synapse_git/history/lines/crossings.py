@@ -52,7 +52,8 @@ def with_crossings(lines: Sequence[Line], touch_ups: Sequence[TouchUp]) -> list[
                 result.append(line._replace(removed_by=FRESH))
                 result.append(Line(crossing.after[0], FRESH, line.removed_by, crossing))
             elif line.is_crossing and result[-1].text == crossing.after[0]:
-                # Ben renames `new` back to `old`. The crossing `f(new)` goes, and `f(old)` is again removed by Ana.
+                # Ana has edited her line again, and Ben renames `new` back to `old`. The crossing `f(new)` goes, and
+                # `f(old)` is again removed by Ana.
                 result[-1] = result[-1]._replace(removed_by=line.removed_by)
             elif line_order.overlap(line.added_by, crossing.by):
                 # Ben renames `new` to `newer`. The removed line `f(new)` is his own, and just becomes `f(newer)`.

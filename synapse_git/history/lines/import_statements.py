@@ -121,7 +121,11 @@ def read(texts: Sequence[bytes]) -> list[Statement]:
 
 
 def extended(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[range, range]]:
-    """Yield the old and the new rows of each statement that has gained entries, and has lost no entry or comment."""
+    r"""Yield the old and the new rows of each statement that has gained entries, and has lost no entry or comment.
+
+    >>> list(extended([b"from m import a\n"], [b"from m import (\n", b"  a, b\n", b")\n"]))
+    [(range(0, 1), range(0, 3))]
+    """
     earlier = read(old)
     for after in read(new) if earlier else ():
         for before in earlier:
@@ -157,7 +161,11 @@ def _entries(form: str, statement: re.Match[bytes], offset: int) -> Iterator[tup
 
 
 def _alias(form: str, path: bytes) -> bytes:
-    """Return the name that an entry binds, such as ``os`` for Python's ``os.path``, or ``b`` for ``a as b``."""
+    """Return the name that an entry binds, such as ``os`` for Python's ``os.path``, or ``b`` for ``a as b``.
+
+    >>> _alias("python", b"os.path"), _alias("from", b"a as b"), _alias("go", b'"gopkg.in/yaml.v3"')
+    (b'os', b'b', b'yaml')
+    """
     found: list[bytes] = re.findall(_WORD, re.sub(_GO_ENDING, b"", path))
     if not found or path.endswith(b"*"):
         return b"*"
@@ -219,7 +227,17 @@ def _separator(text: bytes, sibling: Spelling) -> bytes:
 
 
 def _removed(text: bytes, start: int, end: int) -> bytes:
-    """Return ``text`` without the entry at ``start:end``, and without one comma next to it."""
+    r"""Return ``text`` without the entry at ``start:end``, and without one comma next to it.
+
+    >>> def without_b(text):
+    ...     return _removed(text, text.index(b"B"), text.index(b"B") + 1)
+    >>> without_b(b"from m import A, B, C")
+    b'from m import A, C'
+    >>> without_b(b"from m import (\n  A,\n  B,  # why\n)")
+    b'from m import (\n  A,\n)'
+    >>> without_b(b"import A, { B } from 'm'")
+    b"import A from 'm'"
+    """
     before, after = text[:start], text[end:]
     opening, closing = re.search(rb"[\w:]*\{\s*\Z", before), re.match(rb",?\s*\}", after)
     # The entry is alone in its braces, so remove the braces too.

@@ -83,8 +83,9 @@ def merge_base(
         # The write put the committed `limit = 30` back in place of `limit = 25`. The base gets `limit = 30`.
         if _is_revert(hunk, reverts):
             base[hunk.start : hunk.end] = hunk.new
-        # The write dropped the uncommitted line `check(cart)`, so the base lacks it too. But if that line was only
-        # moved, or edited into `check(cart, user)`, it stays in the base. `merge` would otherwise add a second call.
+        # The write dropped the uncommitted line `check(cart)`, so the base lacks it too. But the line stays in the base
+        # if it was only moved, or if it became `check(cart, user)` and ``lost`` shows that this was no loss. `merge`
+        # would otherwise add a second call.
         elif not (is_moved_or_formatted or is_edited) and _undoes_uncommitted(hunk, lines, uncommitted):
             del base[hunk.start : hunk.end]
     return b"".join(line_matching.with_ends(base))

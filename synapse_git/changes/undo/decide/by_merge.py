@@ -40,8 +40,8 @@ def reverted(tree: WorkingTree, part: FilePart, timeline: Timeline, turns: Write
         if is_chosen:
             patches.append((version, last))
         elif patches and _has_left_and_returned(Footprint(*patches[-1]), run):
-            # The turns' lines were removed, and somebody wrote equal lines later. A merge would take out that writer's
-            # lines.
+            # The turn added `retry()`, the user removed it, and Ben later wrote the same line. A merge would take out
+            # Ben's line.
             return None
         version = last
     for before, after in reversed(patches):
@@ -74,7 +74,14 @@ def _has_left_and_returned(footprint: Footprint, later: Sequence[Write]) -> bool
 
 
 def _revert(tree: WorkingTree, before: Blob, after: Blob, now: Blob, *, is_text: bool) -> Blob | None:
-    """Return ``now`` without the change from ``before`` to ``after``, or None if that cannot be merged cleanly."""
+    """Return ``now`` without the change from ``before`` to ``after``, or None if that cannot be merged cleanly.
+
+    The turn edited run.sh, and somebody then only made it executable. That needs no merge:
+
+    >>> before, after = Blob(0o100644, b"make"), Blob(0o100644, b"make test")
+    >>> _revert(None, before, after, now=Blob(0o100755, b"make test"), is_text=True) == Blob(0o100755, b"make")
+    True
+    """
     if now in (before, after):
         return before
     if not (before.mode and after.mode and now.mode):

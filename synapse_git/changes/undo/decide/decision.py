@@ -135,7 +135,10 @@ def _is_new_file_needed(work: Work, choice: Choice, part: FilePart) -> bool:
 
 
 def _picks_single_lines(choice: Choice, part: FilePart) -> bool:
-    """Return true if changes are chosen one by one, within line ranges none of which covers the whole file."""
+    """Return true if changes are chosen one by one, within line ranges none of which covers the whole file.
+
+    If the user picks the lines 3-5 of a new file with ten lines, the file stays. With the lines 1-10, it goes.
+    """
     request = choice.request
     ranges = [lines for lines in request.lines if lines.path == part.path]
     if not (ranges and (request.lists_changes or request.changes)):
@@ -151,7 +154,8 @@ def _go_back(work: Work, part: FilePart, earlier: EarlierVersion, strip: OwnerFi
         # The file already equals HEAD's version.
         return _stay(part)
     cut = None
-    # Other files may use names that this file loses, so the dependency check needs a cut.
+    # The earlier version may lack `def total():`, which another file now calls. The dependency check needs a cut to
+    # find that.
     if part.lines is not None:
         cut = replace(_cut(part, step, hunks.remainder(part.lines, strip), strip), is_earlier=True)
     return Decision(part, step, cut, earlier.span)
@@ -221,7 +225,8 @@ def _take_out_replayed(
 def _stay(part: FilePart) -> Decision:
     """Return the decision to leave the file as it is, with any conflicts that explain why."""
     is_explained = part.obstacles or part.left or part.shared
-    # `lookalikes` reports that somebody has written lines that look like the chosen ones.
+    # The turn added `import os`, the user deleted that line, and Ben wrote it again. The file looks as if there were
+    # something to undo, so `lookalikes` says why there is not. Another report makes that needless.
     if part.lookalikes and not is_explained:
         return Decision(part, conflicts=[part.lookalikes])
     return Decision(part, conflicts=part.obstacles)
@@ -253,7 +258,8 @@ def _by_outdated_version(work: Work, part: FilePart, by_lines: Remainder) -> Rem
 def _as_recorded(part: FilePart, owned: Owned) -> Owned:
     """Convert ``owned`` to the form in which the history records the file.
 
-    If a rename stays, the history treats the file as a new one, in which whoever renamed it has added HEAD's lines.
+    Say Ana is undone, and Ben's rename of a.py to b.py stays. HEAD has no b.py, so the history records the lines of
+    HEAD's a.py as added by Ben.
     """
     if part.paths.base in ("", part.paths.result):
         return owned
@@ -283,5 +289,9 @@ def _cut(part: FilePart, step: UndoStep, rest: Remainder, strip: OwnerFilter) ->
 
 
 def _count_code_lines(content: bytes) -> Counter[tuple[bytes, ...]]:
-    """Count the lines that have a letter or digit, each in its canonical form."""
+    r"""Count the lines that have a letter or digit, each in its canonical form.
+
+    >>> _count_code_lines(b"x=1\n\n}\n") == _count_code_lines(b"x = 1\n")
+    True
+    """
     return Counter(map(line_matching.canonical, filter(line_matching.is_significant, line_matching.split(content))))

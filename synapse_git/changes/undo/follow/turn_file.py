@@ -168,7 +168,8 @@ class TurnFile:
             others = NOBODY
         part = replace(part, others=others, lines=None, mode=part.now.mode)
         if self._keeps_committed:
-            # The earlier version cannot be restored, because it also lacks what was committed since.
+            # The turn added two functions, and one of them was committed. The earlier version lacks both, so it cannot
+            # be restored.
             part = replace(part, earlier=None)
             uncommitted = self._uncommitted.lines(lines)
             if uncommitted is None:
@@ -178,7 +179,8 @@ class TurnFile:
         elif others and timeline.first.mode and self._work.records_modes:
             part = replace(part, mode=_others_mode(timeline.first, timeline.writes, others))
         if self._lineage.is_replaced:
-            # The file was deleted, and the lines at its path belong to another file.
+            # The file was deleted, and `mv b.py a.py` has put another file at its path. Those lines are not this
+            # file's.
             return part
         part = replace(part, is_creation_undone=self._is_creation_undone(others), outdated=self._outdated(timeline))
         return self._with_lines(part, lines, timeline.writes)
@@ -269,7 +271,10 @@ class TurnFile:
         return present_version(self._work, self._path)
 
     def _path_without_turns(self) -> str:
-        """Return the name that the file gets when the turns are undone. A later rename by somebody else stays."""
+        """Return the name that the file gets when the turns are undone.
+
+        If the turns renamed a.py to b.py, that is a.py. If Ben has since renamed b.py to c.py, it is c.py.
+        """
         path = self._path
         for rename in reversed(self._lineage.lasting_renames):
             if not self._turns.includes(rename.stored):
@@ -307,7 +312,7 @@ class TurnFile:
     def _was_just_undone(self) -> bool:
         """Return true if the same committed turns were already undone, and the file has not changed since.
 
-        A second undo could take out equal lines that belong to somebody else.
+        Say the turn added `retry()` next to an older `retry()`. A second undo could take out the older line too.
         """
         last = self._lineage.changes[-1]
         if not (self._may_be_committed and last.stored and self._turns.undone_by(last.stored) >= self._turns.writers):
@@ -323,8 +328,8 @@ class TurnFile:
     def _lookalikes(self) -> KeptChange | None:
         """Return a "written_again" report if the file has lines that look like the turns' lines.
 
-        The report is used only if the replay finds no line of the turns. Somebody must then have written the lines
-        again.
+        Say the turn added `import os`, the user deleted that line, and Ben wrote it again. The report is used only in
+        such a case, where the replay finds no line of the turns.
         """
         if self._may_be_committed or self._state is None:
             return None
@@ -346,16 +351,17 @@ class TurnFile:
 def _without_undone(lines: Sequence[Line], turns: Writers) -> tuple[list[Line], bool]:
     """Keep a replaced line from coming back, if an earlier undo has already removed its replacement.
 
-    The undo of an earlier turn may have taken out the lines that ``turns`` wrote. The lines that those had replaced
-    must stay out too, so they are marked as removed by `UNDO`.
-
-    Return the lines, and whether there is any such block.
+    Turn 1 added `limit = 30`, and turn 2 made it `limit = 25`. The undo of turn 1 then took that line out. The undo of
+    turn 2 must not bring `limit = 30` back, so that line is marked as removed by `UNDO`:
 
     >>> from synapse_git.history.lines.writers import Writer
     >>> turn, undo = frozenset({Writer(("turn 2",))}), frozenset({UNDO})
-    >>> lines, has_undone = _without_undone([Line(b"old", NOBODY, turn), Line(b"new", turn, undo)], turn)
+    >>> lines = [Line(b"limit = 30", removed_by=turn), Line(b"limit = 25", added_by=turn, removed_by=undo)]
+    >>> lines, has_undone = _without_undone(lines, turn)
     >>> lines[0].removed_by == undo, has_undone
     (True, True)
+
+    Return the lines, and whether there is any such block.
     """
     result = []
     has_undone_lines = False

@@ -47,12 +47,13 @@ def find(work: Work, versions: FileVersions, choice: Choice) -> list[FilePart]:
     for old_name, new_name in list(new_names.items()):
         # A target of None stands for HEAD's version, and `MISSING` for no file.
         if old_name in earlier_versions and earlier_versions[new_name].target not in (None, MISSING):
-            # The rename overwrote another file, so each path gets its own earlier version back.
+            # `mv a.py b.py` overwrote an existing b.py, so each path gets its own earlier version back.
             del new_names[old_name]
     parts = []
     for path in sorted({*writers_files, *earlier_versions} - new_names.keys()):
         if path not in files:
-            # The file equals HEAD's version, because the writer has moved or discarded the user's changes in it.
+            # The writer has moved or discarded the user's changes, as with `git restore a.py`. The file equals HEAD's
+            # version, and the undo brings those changes back.
             source = path if present_version(work, path).mode else ""
             paths, changes = Paths(source, path, source), WritersChanges(Owned(None))
             parts.append(FilePart(path, paths, changes=changes, earlier=earlier_versions[path]))
@@ -173,7 +174,8 @@ def _shared_lines(file: FileWork, strip: OwnerFilter) -> list[KeptChange]:
     sharers = NOBODY
     for line in file.divisible_lines or ():
         if not line.added_by and len(line.removed_by) > 1:
-            # One writer removed this line, and the other moved its block. The line comes back at the block's new place.
+            # Ana removed `limit = 30` from a class, and Ben moved the class. Both are on record as the line's removers,
+            # but it is not shared: it comes back at the class's new place.
             continue
         for owners in filter(None, (line.added_by, line.removed_by)):
             if strip(owners) != owners:
@@ -184,8 +186,9 @@ def _shared_lines(file: FileWork, strip: OwnerFilter) -> list[KeptChange]:
 def _flaws_of_owners(file: FileWork, strip: OwnerFilter) -> Iterator[KeptChange]:
     """Yield the reasons why the recorded owners cannot be relied on to undo this file."""
     rest = hunks.remainder(file.owned.lines or (), strip)
-    # A "touch-up" records that somebody renamed an identifier or reformatted lines. Look for an uncommitted one by the
-    # undone writer that is still there after the undo.
+    # A "touch-up" records that somebody renamed an identifier or reformatted lines. Say the undone writer renamed
+    # `load` to `read` in Ana's line, and Ben then renamed `read` to `fetch`. The writer's uncommitted touch-up is then
+    # still there after the undo, beneath Ben's.
     for line, touch_up in line_owners.touch_ups(rest.lines):
         if line.touch_up and not (touch_up.committed or strip(touch_up.by)):
             detail = "a later rename or reformatting depends on this one"
