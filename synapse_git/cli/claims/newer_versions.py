@@ -123,11 +123,11 @@ def _has_edits(here: Checkout, branch: _Branch, path: str) -> bool:
     from synapse_git.repo.git_objects import GitObjects
 
     edits = branch.get("edits", {}).get(path)
-    if not edits or not path.isprintable():
-        return False
     with closing(GitObjects(here.common_dir)) as objects:
-        old = objects.read(f"{branch['base']}:{path}", _MAX_BYTES)
-        new = objects.read(f"{refs.head(here.git_dir)}:{path}", _MAX_BYTES)
+        if not edits or not objects.has(branch["base"]):
+            return False
+        entries = (objects.entry(commit, path) for commit in (branch["base"], refs.head(here.git_dir)))
+        old, new = (objects.read(entry.id, _MAX_BYTES) if entry else None for entry in entries)
     return new is not None and {span.edit for span in ranges.diff(old, new).spans}.issuperset(map(tuple, edits))
 
 

@@ -12,7 +12,7 @@ from tests.hub.team.hosts import pair
 from tests.support.waiting import until
 
 REPORTED_S = 40
-PICTURE = "art/boat.png"
+PICTURE = "art/big boat.png"
 
 
 @pytest.fixture
@@ -91,6 +91,12 @@ def test_a_squashed_version_is_not_newer_on_either_machine(team):
     assert "newer" not in bob.synapse("claim", PICTURE).err
     bob.done("synapse-git", "release")
     assert "origin/main has" not in ana.synapse("claim", PICTURE).err
+
+
+def test_a_colleagues_new_file_with_a_space_in_its_name_is_newer(team):
+    ana, bob = team
+    ana.write("new file", "draft\n")
+    until(lambda: "has a newer version of new file" in bob.synapse("claim", "new file").err, REPORTED_S)
 
 
 def test_outside_a_team_the_local_base_counts(place):
