@@ -43,7 +43,9 @@ def test_a_refused_commit_advises_writing_to_the_holders_machine(team):
     a.done("synapse-git", "claim", "src/a.py")
     refused = b.commit("src/a.py", "")
     assert refused.code == 1 and "Ask a:  synapse-git send --to a TEXT" in refused.err, refused.text
-    assert "task-" not in refused.err
+    # The generated name of the task appears only in the command that needs it.
+    (line,) = (line for line in refused.err.splitlines() if "task-" in line)
+    assert "synapse-git release -t task-" in line
 
 
 def test_a_message_to_a_removed_machine_is_kept_locally(tmp_path):
