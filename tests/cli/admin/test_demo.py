@@ -11,7 +11,7 @@ from tests.support.waiting import until
 
 
 def test_the_team_demo_shows_each_step_and_cleans_up(box, monkeypatch):
-    """Two simulated machines show a conflict warning, a claim and a refusal."""
+    """Two simulated machines show a claim, a refusal, the merge that ends the claim, and a conflict warning."""
     scratch = Path(box.env["XDG_RUNTIME_DIR"], "t p")  # short enough for the sockets
     scratch.mkdir()
     monkeypatch.setattr(tempfile, "tempdir", str(scratch))
@@ -25,16 +25,16 @@ def test_the_team_demo_shows_each_step_and_cleans_up(box, monkeypatch):
     ended = box.synapse("demo", "--team", env={"TMPDIR": str(scratch)})
     assert ended.code == 0, ended.text
     story = [
-        "will conflict with branch",
-        "your work uses logout",
-        "claimed docs/guide.md",
+        "or until merged",
+        "> I am rewriting it",
         "SCOPE_CONFLICT",
-        "held by ben/",
+        "check --wait 2m",
+        "will conflict with branch",
         "team init",
     ]
     places = [ended.out.index(text) for text in story]
-    assert places == sorted(places) and "remember-me" in ended.out
-    assert "You are claude" not in ended.out and "another terminal" not in ended.out
+    assert places == sorted(places) and "new-guide" in ended.out
+    assert "For when the user asks" not in ended.out and "another terminal" not in ended.out
     assert list(scratch.iterdir()) == [] and not (box.state / "hub.toml").exists()
     assert len(hubs) == 2
     until(lambda: all(map(has_ended, hubs)))

@@ -15,7 +15,7 @@ def lease_s(result):
 def test_the_grant_says_that_the_merge_ends_the_claim(place):
     for again in (("--until-merged",), ()):
         granted = place.synapse("claim", "src", *again, agent="ana")
-        assert "until your work there is merged, or" in granted.out and "when done" not in granted.out
+        assert ", or until merged\n" in granted.out and "when done" not in granted.out
     assert "when done" in place.synapse("claim", "docs", agent="ana").out
 
 

@@ -22,7 +22,7 @@ def demo(context: Context, team: bool) -> int:
 
     Two agents share a checkout. One claims a file, and the other's commit of that file is refused. Then you undo an
     agent's turn, and your own edit of the same file stays. With --team, a claim on one machine blocks a commit on
-    another, and an agent is warned of a conflict. Nothing of yours is touched, and nothing is left behind.
+    another until the claimed file is merged. Nothing of yours is touched, and nothing is left behind.
     """
     set_up = two_machines.set_up if team else one_checkout.set_up
     with self_test.scratch_directory("demo") as directory, ExitStack() as hubs:

@@ -54,7 +54,8 @@ class DemoStep(NamedTuple):
         shows: print the command's output, or the message that the agent gets after its edit.
         must_say: text that the output has to contain.
         wait: a function to call before the step.
-        prompt: if set, the agent gets this prompt before the step, and finishes its response after it.
+        prompt: if set, the agent gets this prompt before the step, and finishes its response after it. A step
+            with only a prompt shows what the agent is told with that prompt.
         heading: a heading to print before the step, if it begins a new part of the demo.
     """
 
@@ -105,7 +106,7 @@ def play(story: DemoScript, *, quiet: bool) -> list[dict[str, object]]:
 
 def _caption(scene: DemoStep) -> str:
     if not scene.edit:
-        return f"$ {scene.command}"
+        return f"$ {scene.command}" if scene.command else "is told"
     if scene.actor.session:
         return f"edits {scene.edit.path}: {scene.edit.new}"
     return f"edit {scene.edit.path}: {scene.edit.new}"
@@ -135,7 +136,9 @@ def _act_as_agent(scene: DemoStep) -> Ended:
     env = {**env, "CLAUDECODE": "1", "CLAUDE_CODE_SESSION_ID": session}
     sender = {"session_id": session, "cwd": root}
     if scene.prompt:
-        _hook("UserPromptSubmit", {**sender, "prompt": scene.prompt}, env, root)
+        answer = _hook("UserPromptSubmit", {**sender, "prompt": scene.prompt}, env, root)
+        if not (scene.command or scene.edit):
+            return Ended(0, answer.get("additionalContext", ""))
     ended = _edit(session, scene.edit, env, root) if scene.edit else _run(session, scene.command, env, root)
     if scene.prompt:
         _hook("Stop", sender, env, root)
