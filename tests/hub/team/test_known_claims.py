@@ -105,3 +105,22 @@ def test_a_machine_that_is_out_of_the_team_drops_the_claims(team, how):
     a.stop_hub()
     b.stop_hub()
     assert b.commit("src/a.py", "ben").code == 0
+
+
+def test_a_members_own_proof_of_the_merge_lifts_a_saved_claim(box, team):
+    a, b = team
+    a.done("git", "switch", "-qc", "work")
+    claim_and_save(a, b, "src/a.py", "--until-merged")
+    a.done("sh", "-c", "echo more >>src/a.py && git commit -qam change && git push -qu origin HEAD", agent="ana")
+
+    def is_pushed_work_saved():
+        (line,) = json.loads(saved_claims_file(b).read_text())["owners"]["a"]["claims"]
+        return line["claim"]["report"]["files"] and not line["claim"]["report"]["has_further_work"]
+
+    until(is_pushed_work_saved)
+    a.stop_hub()
+    b.stop_hub()
+    assert is_refused(b, "src/a.py")
+    box.done("git", "-C", b.done("git", "remote", "get-url", "origin").strip(), "branch", "-f", "main", "work")
+    b.done("git", "pull", "-q")
+    until(lambda: not is_refused(b, "src/a.py"), PROMPTLY_S)
