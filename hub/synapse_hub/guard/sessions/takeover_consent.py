@@ -72,7 +72,8 @@ class TakeoverConsent:
         holder, sessions = claim.owner, self._sessions
         if session_of(holder) == session_of(actor) or not (sessions.has_hooks(actor) or is_session(actor)):
             return
-        taken = f"synapse-git release --force would take task {texts.safe(claim.task_id)} away from {texts.safe(holder)}"
+        task = texts.safe(claim.task_id)
+        taken = f"synapse-git release --force would take task {task} away from {texts.safe(holder)}"
         if holder == person(sessions.env) or sessions.is_elsewhere(holder):
             paths = texts.few([repo_paths.show(repo_paths.from_wire(path)) for path in claim.paths]) or "everything"
             question = f"{taken}, who has claimed {paths}."
