@@ -10,10 +10,11 @@ from tests.faults.scale import LONG
 from tests.hub.guard.claims import claimed_clones
 from tests.hub.guard.claims.claimed_clones import MERGES
 
-PLAYS, STEPS = (150 if LONG else 8), 10
+PLAYS, STEPS = (200 if LONG else 12), 12
 DELETABLE = ("src/b.txt", "src/c.txt")
-MOVES = ("commit", "commit", "push", "push", "merge", "merge", "revert", "fetch", "fetch", "bob_fetches", "bob_fetches")
-RARE_MOVES = ("delete_file", "delete_branch", "pull", "rebase", "switch", "new_branch", "colleague_commits")
+# How often each move is chosen.
+MOVES = {"commit": 4, "push": 4, "merge": 6, "revert": 3, "fetch": 4, "bob_fetches": 4, "new_branch": 2}
+MOVES |= dict.fromkeys(("delete_file", "delete_branch", "pull", "rebase", "switch", "colleague_commits"), 1)
 
 
 class Play:
@@ -108,6 +109,13 @@ class Play:
         before = self.forge.sh("git rev-parse main").strip()
         if self.on_main(self.random.choice([*MERGES.values()]).format(branch or self.random.choice(self.branches))):
             self.before_merge = before
+        # Several things may happen before any hub looks.
+        if branch is None:
+            self.random.choice([self.revert, self.bob_fetches, self.commit_after_merge])()
+
+    def commit_after_merge(self):
+        self.bob_fetches()
+        self.commit()
 
     def revert(self):
         if self.before_merge:
@@ -138,11 +146,12 @@ class Play:
 
     def run(self):
         """Return true if the claim ends."""
-        for move in ["commit", *self.random.choices(MOVES + RARE_MOVES, k=STEPS)]:
+        for move in ["commit", "push", *self.random.choices([*MOVES], [*MOVES.values()], k=STEPS)]:
             self.story.append(move)
+            owed = set(self.owed)
             getattr(self, move)()
             # A hook wakes the holder's hub at each commit.
-            if self.has_ended(is_awake=move in ("commit", "delete_file") or self.random.random() < 0.6):
+            if self.has_ended(is_awake=not self.owed <= owed or self.random.random() < 0.6):
                 return True
         for branch in self.branches:
             self.branch = branch

@@ -114,3 +114,28 @@ def test_without_a_team_a_quick_merge_ends_the_claim_and_a_commit_does_not(box, 
     script = "echo more >>src/b.py && git commit -qam more && git switch -q main && git merge -q work"
     box.done("sh", "-c", script, agent="ana")
     until(lambda: not claims(box))
+
+
+def test_while_the_owner_is_away_a_members_proof_lifts_its_own_refusal(box, tmp_path):
+    with pair(box, tmp_path, "--edits", "warn") as (owner, member):
+        owner.done("git", "switch", "-qc", "work")
+        owner.done("synapse-git", "claim", "src/a.py", "-t", "basket", "--until-merged", agent="ana")
+        owner.done("sh", "-c", PROPOSE, agent="ana")
+        until(lambda: report(owner)["files"] and not report(owner)["has_further_work"])
+        until_housekeeping_has_run(member)
+        owner.stop_hub()
+        squash_on_the_forge(box, member)
+        refused(member.commit("src/a.py", "bob"))
+        member.done("sh", "-c", "git reset -q --hard && git pull -q")
+        allowed(member.commit("src/a.py", "bob"))
+
+
+def test_release_on_merge_ends_an_agents_automatic_claim_at_a_squash(box, repo, claude):
+    box.done("git", "config", "synapse.guard.releaseOn", "merge")
+    box.done("git", "switch", "-qc", "work")
+    claude("s1").write("src/a.py", "mine\n")
+    box.done("git", "commit", "-qam", "change")
+    until_housekeeping_has_run(box)
+    assert hub_client.claims(box.env)
+    box.done("sh", "-c", "git switch -q main && git merge -q --squash work && git commit -qm squashed")
+    until(lambda: not hub_client.claims(box.env))
