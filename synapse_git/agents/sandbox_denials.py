@@ -6,14 +6,13 @@ This module turns the rules in Claude Code's settings into patterns in the synta
 from __future__ import annotations
 
 import glob
-import json
 import os
 from collections.abc import Iterator, Mapping
 from fnmatch import fnmatchcase
 from typing import Any, NamedTuple
 
 from synapse_git.agents.programs.claude import PROGRAM
-from synapse_git.base import files, hub_process, layout
+from synapse_git.base import hub_process, layout, versioned_files
 
 _MAX_BYTES = 4 << 20
 
@@ -51,7 +50,8 @@ def read(root: str, env: Mapping[str, str]) -> tuple[list[str], list[str]]:
     """Return patterns for what the sandbox hides at ``root``, and for the exceptions. Both are empty if it is off."""
     is_on, denied, allowed = False, list[str](), list[str]()
     for file in settings_files(root, env):
-        document = _parsed(file.path)
+        # Like Claude Code, ignore a file that is not valid JSON.
+        document = versioned_files.read_object(file.path, _MAX_BYTES)
         if (enabled := _value(document, "sandbox", "enabled")) is not None:
             is_on = enabled is True
         for path, is_denied in _rules(document, file, hub_process.home(env)):
@@ -99,14 +99,6 @@ def _within(root: str, pattern: str) -> str:
         if not parts or not fnmatchcase(name, parts.pop(0)):
             return ""
     return "" if set(parts) <= {"*", "**"} else "/" + "/".join(parts)
-
-
-def _parsed(path: str) -> object:
-    """Parse a settings file. Like Claude Code, ignore a file that is not valid JSON."""
-    try:
-        return json.loads(files.read(path, _MAX_BYTES))
-    except (OSError, ValueError, RecursionError):
-        return None
 
 
 def _value(document: object, *keys: str) -> object:

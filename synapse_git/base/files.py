@@ -35,6 +35,22 @@ def read(path: str, most: int) -> bytes:
         os.close(descriptor)
 
 
+def read_or_empty(path: str, most: int) -> bytes:
+    """Return the first ``most`` bytes of the file at ``path``, or b'' if it is missing or cannot be read."""
+    try:
+        return read(path, most)
+    except OSError:
+        return b""
+
+
+def names_in(directory: str) -> list[str]:
+    """List the entries of ``directory`` in no particular order. Return [] if it is missing or cannot be read."""
+    try:
+        return os.listdir(directory)
+    except OSError:
+        return []
+
+
 def open_file(full: str) -> BinaryIO:
     """Open a file for reading, without following a symbolic link or blocking on a named pipe. Raises: OSError."""
     return open(os.open(full, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC), "rb")
@@ -46,6 +62,14 @@ def written_at(path: str, missing: float = 0.0) -> float:
         return os.lstat(path).st_mtime
     except OSError:
         return missing
+
+
+def size(path: str) -> int:
+    """Return the file's size in bytes, or 0 if it is missing. Follows symlinks."""
+    try:
+        return os.path.getsize(path)
+    except OSError:
+        return 0
 
 
 def stamp(path: str) -> Stamp:

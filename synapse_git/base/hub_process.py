@@ -110,20 +110,14 @@ def configured(env: Mapping[str, str]) -> str:
 
 def recorded(state: str) -> str:
     """Return the socket path that the most recent hub has recorded, or ''."""
-    try:
-        path = files.read(address_file(state), 4096).removesuffix(b"\n")
-    except OSError:
-        return ""
+    path = files.read_or_empty(address_file(state), 4096).removesuffix(b"\n")
     # No hub writes anything but an absolute path. Treat other content as missing, so that the file is written anew.
     return os.fsdecode(path) if path.startswith(b"/") and b"\0" not in path else ""
 
 
 def recorded_id(state: str) -> str:
     """Return the id of the hub that last ran on this state directory, or ''."""
-    try:
-        return files.read(state + "/hub.id", 256).decode("ascii", "replace")
-    except OSError:
-        return ""
+    return files.read_or_empty(state + "/hub.id", 256).decode("ascii", "replace")
 
 
 def candidates(state: str, env: Mapping[str, str]) -> list[str]:

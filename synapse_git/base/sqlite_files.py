@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-
 from synapse_git.base import files
 
 HEADER = b"SQLite format 3\0"
@@ -17,6 +15,4 @@ def main_path(path: str) -> str:
 
 
 def is_database(path: str) -> bool:
-    with suppress(OSError):
-        return files.read(path, len(HEADER)) == HEADER
-    return False
+    return files.read_or_empty(path, len(HEADER)) == HEADER

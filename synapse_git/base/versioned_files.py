@@ -31,12 +31,7 @@ class Format(NamedTuple):
 
         A file without a ``format`` field has version 1. Raises: NewerFile.
         """
-        try:
-            document = json.loads(files.read(path, self.max_bytes))
-        except (OSError, ValueError, RecursionError):
-            return {}
-        if not isinstance(document, dict):
-            return {}
+        document = read_object(path, self.max_bytes)
         file_version = document.pop("format", 1)
         if not isinstance(file_version, int | float):
             return {}
@@ -85,6 +80,15 @@ class Format(NamedTuple):
             except NewerFile as error:
                 messages.append(str(error))
         return messages
+
+
+def read_object(path: str, max_bytes: int) -> dict[str, Any]:
+    """Return the JSON object in the file, or {} if the file is missing or has anything else."""
+    try:
+        document = json.loads(files.read(path, max_bytes))
+    except (OSError, ValueError, RecursionError):
+        return {}
+    return document if isinstance(document, dict) else {}
 
 
 def in_folder(folder: str) -> list[str]:

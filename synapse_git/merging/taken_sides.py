@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping, Sequence
-from contextlib import closing, suppress
+from contextlib import closing
 from itertools import zip_longest
 from pathlib import Path
 from typing import NamedTuple
@@ -82,9 +82,7 @@ def first_refusal(here: Checkout, taken: Sequence[TakenSide]) -> bool:
     see it.
     """
     record, keys = f"{here.git_dir}/synapse/{NAME}", {side.key for side in taken}
-    refused = set[str]()
-    with suppress(OSError):
-        refused.update(files.read(record, _MAX_FILE_BYTES).decode(errors="replace").splitlines())
+    refused = set(files.read_or_empty(record, _MAX_FILE_BYTES).decode(errors="replace").splitlines())
     if keys <= refused:
         return False
     try:

@@ -68,10 +68,7 @@ def _rows(common_dir: str, ref: str) -> list[_LogRow]:
     if refs.uses_reftable(common_dir):
         tips = [move.commit for move in reversed(reflogs.of(common_dir, ref))]
         return [_LogRow(old, new) for old, new in pairwise(["", *tips])]
-    try:
-        content = files.read(f"{common_dir}/logs/{ref}", _MAX_LOG_BYTES)
-    except OSError:
-        return []
+    content = files.read_or_empty(f"{common_dir}/logs/{ref}", _MAX_LOG_BYTES)
     rows = []
     for old, new in _IDS.findall(content.decode("ascii", "replace")):
         if new.strip("0"):

@@ -91,10 +91,7 @@ def in_files(here: Checkout) -> list[LeftMarker]:
 
 
 def _read(root: str, path: str) -> bytes:
-    try:
-        return files.read(f"{root}/{os.fsdecode(repo_paths.to_bytes(path))}", _MAX_FILE_BYTES)
-    except OSError:  # deleted, or a submodule
-        return b""
+    return files.read_or_empty(f"{root}/{os.fsdecode(repo_paths.to_bytes(path))}", _MAX_FILE_BYTES)
 
 
 def _staged_blobs(repository: git.Repository) -> dict[str, tuple[str, str]]:

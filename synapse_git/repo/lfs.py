@@ -31,10 +31,7 @@ def has_content(common_dir: str) -> bool:
 
 def uploads(hook: str) -> bool:
     """Return true if the script at the path ``hook`` runs ``git lfs pre-push``."""
-    try:
-        return _UPLOAD.search(files.read(hook, _MAX_HOOK_BYTES)) is not None
-    except OSError:
-        return False
+    return _UPLOAD.search(files.read_or_empty(hook, _MAX_HOOK_BYTES)) is not None
 
 
 def is_pointer(stored: bytes) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import time
 
 from synapse_git.base import files
@@ -21,10 +20,7 @@ def is_unused(git_dir: str) -> bool:
 
     This reads only ``git_dir``, so the worktree may still have uncommitted files.
     """
-    try:
-        names = set(os.listdir(git_dir))
-    except OSError:
-        return False
+    names = set(files.names_in(git_dir))
     is_filled_and_linked = {"index", "gitdir", "commondir"} <= names
     if not is_filled_and_linked:
         return False

@@ -11,6 +11,7 @@ import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from synapse_git.base import files
 from synapse_git.repo import refs
 
 _NULL_ID = "0" * 40
@@ -118,10 +119,7 @@ class HeadMoves:
         if refs.uses_reftable(git_dir):
             seen = self._seen[git_dir]
             return seen.size + _count_new(refs.head_log(git_dir, _WINDOW_ENTRIES), seen.recent)
-        try:
-            return os.stat(git_dir + "/logs/HEAD").st_size
-        except OSError:
-            return 0
+        return files.size(git_dir + "/logs/HEAD")
 
     def stand_still(self, git_dir: str) -> bool:
         """Return true if `new_moves` is certain to find nothing. This starts no process."""

@@ -120,9 +120,8 @@ class RemovedWorktrees:
         If its parent directory is also missing or empty, the disk may only be unmounted. Then return only the entries
         that are older than the history's retention time.
         """
-        with suppress(OSError):
-            if os.listdir(os.path.dirname(repository.removesuffix("/.git"))):
-                return [*entries]
+        if files.names_in(os.path.dirname(repository.removesuffix("/.git"))):
+            return [*entries]
         return [entry for entry in entries if entry.at < self._services.hub.now() - HISTORY_RETENTION_SECONDS]
 
     def _ids(self, repository: str) -> set[str]:

@@ -363,10 +363,7 @@ def _exported_mark(connection: sqlite3.Connection) -> Mark | None:
 
 def _read_hub_id(directory: str) -> str:
     """Read the hub's id from its separate file; '' if there is none."""
-    try:
-        hub_id = files.read(os.path.join(directory, ID_FILE), 64).decode("ascii", "replace").strip()
-    except OSError:
-        return ""
+    hub_id = files.read_or_empty(os.path.join(directory, ID_FILE), 64).decode("ascii", "replace").strip()
     return hub_id if hub_id.isalnum() else ""
 
 

@@ -21,10 +21,7 @@ def has_any(tree: WorkingTree, file: FileWork, chosen: Chosen) -> bool:
 
     ``file`` describes the file as it was before the hook ran.
     """
-    try:
-        current_content = files.read(tree.full(file.path), HISTORY_MAX_FILE_BYTES)
-    except OSError:
-        return False
+    current_content = files.read_or_empty(tree.full(file.path), HISTORY_MAX_FILE_BYTES)
     before = [text.strip() for text in (file.content or b"").splitlines()]
     after = [text.strip() for text in current_content.splitlines()]
     counts_before, counts_after = Counter(before), Counter(after)

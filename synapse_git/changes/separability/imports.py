@@ -77,10 +77,7 @@ class _Disk:
     def read(self, path: str) -> bytes:
         if path not in self.paths():
             return b""
-        try:
-            return files.read(self._tree.full(path), parsers.MAX_PARSED_BYTES + 1)
-        except OSError:
-            return b""
+        return files.read_or_empty(self._tree.full(path), parsers.MAX_PARSED_BYTES + 1)
 
     def _parse(self, path: str) -> Declarations | None:
         return parsers.source(path, self.read(path)).declarations()

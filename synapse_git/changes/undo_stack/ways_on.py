@@ -398,10 +398,7 @@ def _last_versions_of_turns(work: Work, request: UndoRequest, outcome: UndoResul
 def _changed_since(work: Work, version: VersionRef) -> set[int]:
     """Return the numbers of the file's current lines that ``version`` does not have, ignoring layout."""
     earlier = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES).load(version) or MISSING
-    try:
-        content = files.read(work.tree.full(version.path), HISTORY_MAX_FILE_BYTES)
-    except OSError:
-        return set()
+    content = files.read_or_empty(work.tree.full(version.path), HISTORY_MAX_FILE_BYTES)
     old = [*map(line_matching.fingerprint, line_matching.split(earlier.content or b""))]
     now = [*map(line_matching.fingerprint, line_matching.split(content))]
     return set(range(1, len(now) + 1)) - {row + 1 for _, row in line_matching.equal_pairs(old, now)}

@@ -18,6 +18,7 @@ from contextlib import contextmanager, suppress
 from typing import NamedTuple
 
 from synapse_git.agents import agent_names
+from synapse_git.base import files
 
 _FOLDER = "synapse/spans-1"
 # Spans older than this are deleted. No tool call stays open for longer.
@@ -71,10 +72,7 @@ def announced(common_dir: str, command: str, agent: str) -> Iterator[None]:
 
 def read(common_dir: str) -> list[CommandSpan]:
     """List the recent spans. The span of a command that was killed has no end."""
-    try:
-        names = os.listdir(f"{common_dir}/{_FOLDER}")
-    except OSError:
-        return []
+    names = files.names_in(f"{common_dir}/{_FOLDER}")
     spans = []
     for name in names:
         with suppress(ValueError):  # somebody else's file, such as .DS_Store

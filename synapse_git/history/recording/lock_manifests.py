@@ -9,7 +9,7 @@ import os
 import posixpath
 from contextlib import suppress
 
-from synapse_git.base import package_managers
+from synapse_git.base import files, package_managers
 from synapse_git.history.attribution.tool_outputs import Manifest
 from synapse_git.history.lines.writers import NOBODY
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
@@ -27,8 +27,7 @@ def find(store: Store, tree: WorkingTree, path: str) -> list[Manifest]:
     folder = posixpath.dirname(path)
     candidates = set(states)
     # List the directory too, since a manifest that has just changed is not recorded yet.
-    with suppress(OSError):
-        candidates.update(posixpath.join(folder, name) for name in os.listdir(tree.full(folder)))
+    candidates.update(posixpath.join(folder, name) for name in files.names_in(tree.full(folder)))
     manifests = []
     for candidate in candidates:
         if package_managers.is_manifest_of(candidate, path):

@@ -298,6 +298,4 @@ def _is_locked(full: str) -> bool:
 
 
 def _has_content(full: str) -> bool:
-    with suppress(OSError):
-        return os.path.isfile(full) and os.path.getsize(full) > 0
-    return False
+    return os.path.isfile(full) and files.size(full) > 0

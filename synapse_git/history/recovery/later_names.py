@@ -155,9 +155,7 @@ class LaterNames:
 
 def _read_lines(full: str) -> list[bytes]:
     """Return the lines of the file on disk. For a file in LFS, Git's version is only a pointer without the lines."""
-    with suppress(OSError):
-        return line_matching.split(files.read(full, HISTORY_MAX_FILE_BYTES))
-    return []
+    return line_matching.split(files.read_or_empty(full, HISTORY_MAX_FILE_BYTES))
 
 
 def _is_gone(lost: Version) -> bool:

@@ -7,7 +7,7 @@ import re
 from collections.abc import Mapping
 from contextlib import suppress
 
-from synapse_git.base import digests, hub_process
+from synapse_git.base import digests, files, hub_process
 
 DATABASE = "history.db"
 OBJECTS = "objects"
@@ -56,8 +56,5 @@ def folders(env: Mapping[str, str]) -> list[str]:
     A folder has no database after a damaged one was set aside, until a new history begins there.
     """
     parent = base_folder(env)
-    try:
-        # A name with a dot, such as NAME.damaged or NAME.newer, is a folder that the user has moved aside.
-        return [f"{parent}/{name}" for name in sorted(os.listdir(parent)) if "." not in name]
-    except OSError:
-        return []
+    # A name with a dot, such as NAME.damaged or NAME.newer, is a folder that the user has moved aside.
+    return [f"{parent}/{name}" for name in sorted(files.names_in(parent)) if "." not in name]

@@ -167,11 +167,10 @@ def clean_up(folder: str, patience_s: float = 0.0) -> None:
 
     Wait up to ``patience_s`` seconds for the lock of each log. A cleanup that fails is retried by the next call.
     """
-    with suppress(OSError):
-        for path in [f"{folder}/{name}" for name in os.listdir(folder) if name.startswith(_LOG)]:
-            with suppress(OSError, msgspec.DecodeError), open_file(path) as log:
-                if os.fstat(log.fileno()).st_uid == os.getuid() and files.lock(log.fileno(), patience_s):
-                    _clean_up_after(path, log)
+    for path in [f"{folder}/{name}" for name in files.names_in(folder) if name.startswith(_LOG)]:
+        with suppress(OSError, msgspec.DecodeError), open_file(path) as log:
+            if os.fstat(log.fileno()).st_uid == os.getuid() and files.lock(log.fileno(), patience_s):
+                _clean_up_after(path, log)
 
 
 def _clean_up_after(path: str, log: BinaryIO) -> None:

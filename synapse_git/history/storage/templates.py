@@ -11,10 +11,7 @@ from synapse_git.base import files
 def siblings(root: str, path: str) -> list[str]:
     """List the other paths in the directory of ``path``. The list is empty if the directory cannot be read."""
     directory, own_name = os.path.split(path)
-    try:
-        names = os.listdir(os.path.join(root, directory))
-    except OSError:
-        return []
+    names = files.names_in(os.path.join(root, directory))
     return [os.path.join(directory, name) for name in names if name != own_name]
 
 

@@ -145,8 +145,7 @@ def _folders(env: Mapping[str, str]) -> Iterator[str]:
     parents = {env.get("CLAUDE_CODE_TMPDIR") or "/tmp", "/tmp"}  # noqa: S108 - the owner is checked
     of_sandbox = [f"{parent}/{name}" for parent in parents for name in ("", "claude", f"claude-{os.geteuid()}")]
     for top in filter(hub_process.owned_private, {*map(_copies_dir_in, [*_temp_dirs(env), *of_sandbox])}):
-        with suppress(OSError):
-            yield from [f"{top}/{name}" for name in os.listdir(top)]
+        yield from [f"{top}/{name}" for name in files.names_in(top)]
 
 
 def _remove_unless_in_use(folder: str) -> None:

@@ -194,8 +194,7 @@ def _link_trees(root: str, ignored: Iterable[str]) -> Iterator[str]:
     For a strict editable install, setuptools creates such a directory and fills it with links to the sources.
     """
     for build in (path for path in ignored if os.path.basename(path) == "build"):
-        with suppress(OSError):
-            yield from [f"{build}/{name}" for name in os.listdir(f"{root}/{build}") if name.startswith("__editable__.")]
+        yield from [f"{build}/{name}" for name in files.names_in(f"{root}/{build}") if name.startswith("__editable__.")]
 
 
 def listed_for_copies(root: str) -> list[str]:

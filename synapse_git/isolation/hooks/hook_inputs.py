@@ -137,11 +137,7 @@ class HookInputs:
 
 
 def _has_manifest(folder: str) -> bool:
-    try:
-        return any(map(package_managers.is_manifest, os.listdir(folder)))
-    except OSError:
-        # Somebody else's changes may have deleted the folder.
-        return False
+    return any(map(package_managers.is_manifest, files.names_in(folder)))
 
 
 def _is_code(path: str) -> bool:

@@ -10,7 +10,7 @@ from contextlib import suppress
 from typing import NamedTuple
 from urllib.parse import unquote
 
-from synapse_git.base import hub_process
+from synapse_git.base import files, hub_process
 from synapse_git.isolation.files import mirror
 
 _QUOTED_PATH = re.compile(r"""['"](/[^'"\n]+)['"]""")
@@ -49,10 +49,8 @@ def prefixes_in_use(env: Mapping[str, str], words: Sequence[str] = ("python",)) 
 
 def site_packages(prefix: str) -> list[str]:
     """Return the ``site-packages`` directories of the virtualenv or installation at ``prefix``."""
-    with suppress(OSError):
-        candidates = (f"{prefix}/lib/{name}/site-packages" for name in sorted(os.listdir(f"{prefix}/lib")))
-        return [*filter(os.path.isdir, candidates)]
-    return []
+    candidates = (f"{prefix}/lib/{name}/site-packages" for name in sorted(files.names_in(f"{prefix}/lib")))
+    return [*filter(os.path.isdir, candidates)]
 
 
 def path_files(site: str) -> dict[str, list[str]]:

@@ -48,10 +48,7 @@ def _project_virtualenv(project: str, env: Mapping[str, str]) -> str:
     folder = _virtualenvs_folder(project, env)
     digest = digests.of("sha256", os.fsencode(os.path.realpath(project)))
     suffix = "-" + base64.urlsafe_b64encode(digest).decode()[:_HASH_LENGTH]
-    try:
-        names = [name for name in os.listdir(folder) if name.rpartition("-py")[0].endswith(suffix)]
-    except OSError:
-        return ""
+    names = [name for name in files.names_in(folder) if name.rpartition("-py")[0].endswith(suffix)]
     choices = toml_files.read(f"{folder}/envs.toml")
 
     def rank(name: str) -> tuple[bool, float]:

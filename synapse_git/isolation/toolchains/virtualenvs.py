@@ -121,10 +121,7 @@ def _is_current(original: str, new: str, stamp: bytes, contents: _Contents, *, i
     A command spoils it by removing something, by installing a project from a directory as non-editable, or by
     installing another version of one of the original's packages.
     """
-    try:
-        if not mirror.is_directory(new) or files.read(f"{new}/{STAMP}", _MAX_STAMP_BYTES) != stamp:
-            return False
-    except OSError:
+    if not mirror.is_directory(new) or files.read_or_empty(f"{new}/{STAMP}", _MAX_STAMP_BYTES) != stamp:
         return False
     expected = [_CONFIGURATION, *contents.files, *contents.links, *(f"bin/{name}" for name in _programs(original))]
     # `snapshots` lists the projects that were installed from a directory as non-editable.

@@ -96,7 +96,4 @@ def _matching_locks(git_dir: str, ref: str, new: str, began_at: float) -> list[s
 
 
 def _names_commit(path: str, commit: str) -> bool:
-    try:
-        return os.fsdecode(files.read(path, _MAX_REF_BYTES)).strip() == commit
-    except OSError:
-        return False
+    return os.fsdecode(files.read_or_empty(path, _MAX_REF_BYTES)).strip() == commit

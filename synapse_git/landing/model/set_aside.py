@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.versioned_files import Format, NewerFile
 from synapse_git.isolation.files import mirror
 
@@ -101,14 +101,13 @@ def entries(common_dir: str) -> list[SetAsideFiles]:
     An entry whose record cannot be read is left out, and so is never deleted.
     """
     readable = []
-    with suppress(OSError):
-        for name in os.listdir(folder(common_dir)):
-            entry_folder = f"{folder(common_dir)}/{name}"
-            with suppress(NewerFile, LookupError, TypeError, ValueError):
-                stored = _FORMAT.read(f"{entry_folder}/entry.json")
-                readable.append(
-                    SetAsideFiles(entry_folder, str(stored["root"]), [*map(str, stored["paths"])], float(stored["at"]))
-                )
+    for name in files.names_in(folder(common_dir)):
+        entry_folder = f"{folder(common_dir)}/{name}"
+        with suppress(NewerFile, LookupError, TypeError, ValueError):
+            stored = _FORMAT.read(f"{entry_folder}/entry.json")
+            readable.append(
+                SetAsideFiles(entry_folder, str(stored["root"]), [*map(str, stored["paths"])], float(stored["at"]))
+            )
     return sorted(readable, key=lambda entry: -entry.at)
 
 

@@ -117,7 +117,5 @@ def _user_attributes(here: Checkout, env: Mapping[str, str]) -> bytes:
     """Return the content of the user's global attributes file, or b'' if it cannot be read."""
     configured = git.output(here.root, "config", "--path", "core.attributesFile", ok=(0, 1))
     config_home = env.get("XDG_CONFIG_HOME") or f"{env.get('HOME', '')}/.config"
-    with suppress(OSError):
-        path = os.path.join(here.root, configured or f"{config_home}/git/attributes")
-        return files.read(os.path.realpath(path), _MAX_ATTRIBUTES_BYTES)
-    return b""
+    path = os.path.join(here.root, configured or f"{config_home}/git/attributes")
+    return files.read_or_empty(os.path.realpath(path), _MAX_ATTRIBUTES_BYTES)

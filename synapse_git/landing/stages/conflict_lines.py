@@ -48,10 +48,7 @@ def of_files(here: Checkout, states: Mapping[str, str]) -> list[str]:
 
 def _marked_lines(path: str) -> Iterator[str]:
     """Yield the numbered lines of each conflict in the file, with its markers and a few lines of context."""
-    try:
-        lines = files.read(path, _MAX_FILE_BYTES).decode("utf-8", "replace").removesuffix("\n").split("\n")
-    except OSError:  # the file is deleted, or the path is a submodule
-        return
+    lines = files.read_or_empty(path, _MAX_FILE_BYTES).decode("utf-8", "replace").removesuffix("\n").split("\n")
     numbers_to_show = set[int]()
     is_in_conflict = False
     for number, line in enumerate(lines, 1):

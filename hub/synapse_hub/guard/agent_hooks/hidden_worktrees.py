@@ -152,6 +152,4 @@ def _worktrees_of_session(event: AgentEvent) -> set[str]:
 
 
 def _marked_session(worktree: str) -> str:
-    with suppress(OSError):
-        return os.fsdecode(files.read(f"{worktree}/.qwen-session", _MAX_ID_BYTES)).strip()
-    return ""
+    return os.fsdecode(files.read_or_empty(f"{worktree}/.qwen-session", _MAX_ID_BYTES)).strip()

@@ -6,7 +6,6 @@ in the agent's settings, and `watch` finds out from the process table how long t
 
 from __future__ import annotations
 
-import json
 import math
 import os
 import re
@@ -17,7 +16,7 @@ from typing import Any
 
 from synapse_git.agents import own_hooks
 from synapse_git.agents.programs import PROGRAMS
-from synapse_git.base import files, processes
+from synapse_git.base import files, processes, versioned_files
 from synapse_git.history.attribution.hook_windows import HookWindow
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 from synapse_hub.guard.transport import receipts
@@ -61,10 +60,7 @@ def watch(agent: str, root: str, agent_pid: int, own_hook_pid: int, hooks: Seque
 @lru_cache(maxsize=256)
 def _hooks_in(path: str, _stamp: files.Stamp) -> dict[str, Any]:
     """Return the ``hooks`` object of a settings file. ``_stamp`` makes the cache miss once the file has changed."""
-    try:
-        hooks = json.loads(files.read(path, _MAX_SETTINGS_BYTES))["hooks"]
-    except (OSError, ValueError, LookupError, TypeError, RecursionError):
-        return {}
+    hooks = versioned_files.read_object(path, _MAX_SETTINGS_BYTES).get("hooks")
     return hooks if isinstance(hooks, dict) else {}
 
 

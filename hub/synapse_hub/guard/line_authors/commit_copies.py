@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator, Sequence
-from contextlib import suppress
 from itertools import dropwhile, pairwise
 
 from synapse_git.base import files
@@ -33,9 +32,8 @@ def named_by_git(git_dir: str) -> list[str]:
     commits = []
     if picked := refs.pseudo_ref(git_dir, "CHERRY_PICK_HEAD"):
         commits.append(picked)
-    with suppress(OSError):
-        message = files.read(f"{git_dir}/SQUASH_MSG", _MAX_MESSAGE_BYTES)
-        commits += [commit.decode() for commit in _SQUASHED_COMMIT.findall(message)]
+    message = files.read_or_empty(f"{git_dir}/SQUASH_MSG", _MAX_MESSAGE_BYTES)
+    commits += [commit.decode() for commit in _SQUASHED_COMMIT.findall(message)]
     return commits
 
 

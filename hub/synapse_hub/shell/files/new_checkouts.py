@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 
+from synapse_git.base import files
 from synapse_hub.shell.files.programs import GIT_VALUED
 from synapse_hub.shell.git import forge_commands
 from synapse_hub.shell.model.command import ShellCommand, Word, joined
@@ -45,7 +46,4 @@ def made_checkout(command: ShellCommand) -> str:
         return ""
     # If the directory already has files, later commands in the new repository could discard them. So such a directory
     # does not count as a new checkout.
-    try:
-        return "" if os.listdir(path) else path
-    except OSError:
-        return path
+    return "" if files.names_in(path) else path

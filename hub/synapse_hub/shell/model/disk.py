@@ -11,9 +11,9 @@ import os
 import time
 from collections import defaultdict
 from collections.abc import Iterator
-from contextlib import suppress
 from fnmatch import fnmatchcase
 
+from synapse_git.base import files
 from synapse_hub.shell.model.command import joined
 from synapse_hub.shell.model.limits import MAX_PATH_CHARACTERS, Budget, Limit
 
@@ -183,8 +183,7 @@ class Disk:
         self.check_time()
         directory = self.followed(directory)
         found = set(self._new_names_by_directory.get(directory, ()))
-        with suppress(OSError):
-            found.update(os.listdir(directory))
+        found.update(files.names_in(directory))
         return sorted(found)
 
     def matches(self, directory: str, pattern: str, *, hidden: bool) -> list[str]:

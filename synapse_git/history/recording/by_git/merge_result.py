@@ -80,9 +80,6 @@ def _squashed_commit(checkout: WorkingTree) -> str:
 
     The commit is read from ``SQUASH_MSG``, because a squash that could fast-forward leaves no ``AUTO_MERGE``.
     """
-    try:
-        message = files.read(f"{checkout.git_dir}/SQUASH_MSG", _MAX_MESSAGE_BYTES)
-    except OSError:
-        return ""
+    message = files.read_or_empty(f"{checkout.git_dir}/SQUASH_MSG", _MAX_MESSAGE_BYTES)
     match = re.search(rb"(?m)^commit ([0-9a-f]{40,64})\b", message)
     return match[1].decode() if match else ""

@@ -289,10 +289,7 @@ class CheckoutReader:
             return old.pending == "due"
         if reading.size == old.copy.size:
             return False
-        try:
-            return blob_id(files.read(self._tree.full(reading.path), old.copy.size)) == old.copy.blob
-        except OSError:
-            return False
+        return blob_id(files.read_or_empty(self._tree.full(reading.path), old.copy.size)) == old.copy.blob
 
     def _read_contents(self, readings: Iterable[Reading]) -> None:
         """Read the files in order of priority. Mark a file as ``pending`` instead if a limit is reached."""

@@ -197,6 +197,4 @@ def _has_submodule_in(ctx: CheckContext, here: Checkout, path: str) -> bool:
 
 
 def _content(path: str) -> bytes:
-    with suppress(OSError):
-        return files.read(path, _MAX_READ_BYTES)
-    return b""
+    return files.read_or_empty(path, _MAX_READ_BYTES)
