@@ -15,6 +15,7 @@ from typing import ParamSpec, TypeVar
 
 from synapse_git.agents import process_calls, running_calls
 from synapse_git.agents.running_calls import RunningCall
+from synapse_git.base import context_values
 from synapse_git.base.versioned_files import NewerFile
 
 P = ParamSpec("P")
@@ -56,11 +57,8 @@ def by_id(call_id: str | None) -> Finder:
 @contextmanager
 def using_finder(finder: Finder) -> Iterator[None]:
     """Make `of` use ``finder`` during the block."""
-    token = _finder.set(finder)
-    try:
+    with context_values.using(_finder, finder):
         yield
-    finally:
-        _finder.reset(token)
 
 
 def with_current_call(function: Callable[P, T]) -> Callable[P, T]:

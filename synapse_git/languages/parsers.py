@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import cached_property, lru_cache
 
+from synapse_git.base import context_values
 from synapse_git.languages import file_kinds
 from synapse_git.languages.plain_text import PlainText
 from synapse_git.languages.source import Mention, Source
@@ -88,11 +89,9 @@ def cached() -> Iterator[None]:
 
     Syntax trees are large, so the cache is dropped when the block ends.
     """
-    token = _cached_parse.set(lru_cache(_MAX_CACHED)(_parse))
-    try:
+    parse: Callable[[str, bytes], Source] = lru_cache(_MAX_CACHED)(_parse)
+    with context_values.using(_cached_parse, parse):
         yield
-    finally:
-        _cached_parse.reset(token)
 
 
 def source(path: str, content: bytes) -> Source:

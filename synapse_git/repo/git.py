@@ -19,7 +19,7 @@ from contextvars import ContextVar
 from functools import partial
 from typing import IO, NamedTuple, TypeAlias
 
-from synapse_git.base import layout, trusted_programs
+from synapse_git.base import context_values, layout, trusted_programs
 from synapse_git.base.constants import GIT_TIMEOUT_SECONDS
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import no_hooks
@@ -65,11 +65,8 @@ def deadline(seconds: float | None) -> Iterator[None]:
 
     None lifts the caller's deadline, so that each call has only its own timeout.
     """
-    token = _deadline.set(None if seconds is None else time.monotonic() + seconds)
-    try:
+    with context_values.using(_deadline, None if seconds is None else time.monotonic() + seconds):
         yield
-    finally:
-        _deadline.reset(token)
 
 
 @contextmanager
@@ -78,11 +75,8 @@ def unconfined() -> Iterator[None]:
 
     This is meant for our command-line program, which has no more rights than whoever starts it.
     """
-    token = _is_confined.set(False)
-    try:
+    with context_values.using(_is_confined, False):
         yield
-    finally:
-        _is_confined.reset(token)
 
 
 def time_left() -> float:

@@ -16,13 +16,12 @@ import errno
 import os
 import stat
 import sys
-import time
 from contextlib import ExitStack, suppress
 from typing import BinaryIO, NamedTuple
 
 import msgspec
 
-from synapse_git.base import file_system, files, watchdog
+from synapse_git.base import file_system, files, polling, watchdog
 from synapse_git.base.files import open_file
 from synapse_git.history.storage.blobs import blob_id, stream_id
 
@@ -249,11 +248,8 @@ def _check_unchanged(aside: str, old: PathSnapshot) -> None:
 
 def _wait_for_writers(path: str) -> None:
     """Wait briefly until no program has the file open for writing. Raises: ConcurrentWrite, after a timeout."""
-    deadline = time.monotonic() + _WRITER_PATIENCE_S
-    while file_system.is_open_for_writing(path):
-        if time.monotonic() > deadline:
-            raise ConcurrentWrite("a program has it open for writing. Stop that, and try again")
-        time.sleep(_WRITER_POLL_S)
+    if not polling.wait_until(lambda: not file_system.is_open_for_writing(path), _WRITER_PATIENCE_S, _WRITER_POLL_S):
+        raise ConcurrentWrite("a program has it open for writing. Stop that, and try again")
 
 
 def _remove_drafts(step: _Step) -> str:

@@ -10,11 +10,10 @@ In a repository that uses reftable, nothing shows which update a lock belongs to
 from __future__ import annotations
 
 import os
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
-from synapse_git.base import files
+from synapse_git.base import files, polling
 from synapse_git.base.constants import LANDING_TRANSACTION
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.versioned_files import Format
@@ -49,12 +48,7 @@ def remove_abandoned(root: str, patience_s: float = 0.0) -> bool:
 
     Raises: CheckoutError, OSError.
     """
-    deadline = time.monotonic() + patience_s
-    while not _try_to_remove(root):
-        if time.monotonic() >= deadline:
-            return False
-        time.sleep(_POLL_S)
-    return True
+    return polling.wait_until(lambda: _try_to_remove(root), patience_s, _POLL_S)
 
 
 def _try_to_remove(root: str) -> bool:

@@ -11,13 +11,13 @@ from __future__ import annotations
 
 import re
 import threading
-import time
 from contextlib import suppress
 
 from synapse_git.agents import agent_names, pending_calls, run_variables
 from synapse_git.agents.actor import OVER, Actor, ActorKind
 from synapse_git.agents.agent_names import session_of
 from synapse_git.agents.programs import PROGRAMS
+from synapse_git.base import polling
 from synapse_git.base.bounded import trim
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo.checkout import Checkout
@@ -333,12 +333,8 @@ class SessionEvents:
 
         Whoever started the agent wants to use its files at once, and cannot wait for the periodic upkeep.
         """
-        deadline = time.monotonic() + _EXIT_WAIT_S
-        while time.monotonic() < deadline:
-            if session.is_over():
-                self.run_upkeep()
-                return
-            time.sleep(_EXIT_POLL_S)
+        if polling.wait_until(session.is_over, _EXIT_WAIT_S, _EXIT_POLL_S):
+            self.run_upkeep()
 
 
 def _is_new(event: AgentEvent, known: Actor | None, *, is_named: bool) -> bool:

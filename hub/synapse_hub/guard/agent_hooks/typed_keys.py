@@ -13,6 +13,7 @@ from contextlib import closing, suppress
 
 from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.agents.prompt_keys import KeyOrder, PromptBlock
+from synapse_git.base import polling
 from synapse_git.base.bounded import trim
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.turns import review
@@ -173,12 +174,7 @@ def _await_recording(store: Store) -> bool:
 
     Until its calls are recorded, a turn with large changes looks like a turn without edits.
     """
-    deadline = time.monotonic() + _RECORDING_WAIT_S
-    while unrecorded_calls.pending_since(store):
-        if time.monotonic() > deadline:
-            return False
-        time.sleep(_POLL_S)
-    return True
+    return polling.wait_until(lambda: not unrecorded_calls.pending_since(store), _RECORDING_WAIT_S, _POLL_S)
 
 
 def _has_undo_since_last_prompt(store: Store, agent: str) -> bool:

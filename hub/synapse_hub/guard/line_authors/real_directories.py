@@ -10,16 +10,15 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
+from synapse_git.base import context_values
+
 _cache = ContextVar[dict[str, str]]("real directories")
 
 
 @contextmanager
 def cached() -> Iterator[None]:
-    token = _cache.set({})
-    try:
+    with context_values.using(_cache, {}):
         yield
-    finally:
-        _cache.reset(token)
 
 
 def of(directory: str) -> str:

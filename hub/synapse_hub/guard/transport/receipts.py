@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-from synapse_git.base import processes
+from synapse_git.base import context_values, processes
 
 log = logging.getLogger("synapse_hub")
 
@@ -105,11 +105,8 @@ _current: ContextVar[Receipt | None] = ContextVar("receipt", default=None)
 @contextmanager
 def using(receipt: Receipt) -> Iterator[None]:
     """Make ``receipt`` the `current` one of this thread."""
-    token = _current.set(receipt)
-    try:
+    with context_values.using(_current, receipt):
         yield
-    finally:
-        _current.reset(token)
 
 
 def current() -> Receipt:

@@ -1,0 +1,20 @@
+"""Give a context variable a value for the length of a ``with`` block."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import TypeVar
+
+_Value = TypeVar("_Value")
+
+
+@contextmanager
+def using(variable: ContextVar[_Value], value: _Value) -> Iterator[None]:
+    """Set ``variable`` to ``value`` during the block, and then restore its earlier value."""
+    token = variable.set(value)
+    try:
+        yield
+    finally:
+        variable.reset(token)
