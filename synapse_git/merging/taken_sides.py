@@ -19,7 +19,7 @@ from typing import NamedTuple
 from synapse_git.base import content_kinds, files, package_managers, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.merging import attributes, scratch_folders
-from synapse_git.repo import git, left_markers, operations, refs, uncommitted
+from synapse_git.repo import git, index_rows, left_markers, operations, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects
 
@@ -113,13 +113,7 @@ def _staged_blobs(repository: git.Repository, paths: Sequence[str]) -> dict[str,
     """
     pathspecs = uncommitted.specs(paths) or [":/"]
     listed = git.start(repository, "ls-files", "-z", "--full-name", "--stage", "--", *pathspecs).result()
-    blobs = {}
-    for entry in repo_paths.from_bytes(listed).split("\0")[:-1]:
-        about, _, path = entry.partition("\t")
-        _, blob, stage = about.split(" ")
-        if stage == "0":
-            blobs[path] = blob
-    return blobs
+    return {row.path: row.id for row in index_rows.parse(listed) if row.stage == 0}
 
 
 def _is_merged_by_lines(here: Checkout, path: str) -> bool:

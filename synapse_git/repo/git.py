@@ -298,6 +298,18 @@ def run(arguments: Sequence[str], env: Mapping[str, str], *, ok: Collection[int]
     return GitProcess(arguments, env).result(ok)
 
 
+def run_with_input(
+    arguments: Sequence[str], env: Mapping[str, str], stdin: bytes, *, ok: Collection[int] = (0,)
+) -> bytes:
+    """Like `run`, but give Git ``stdin`` as its input."""
+    import tempfile  # slow to import, and most commands give Git no input
+
+    with tempfile.TemporaryFile() as file:
+        file.write(stdin)
+        file.seek(0)
+        return GitProcess(arguments, env, stdin=file).result(ok)
+
+
 def offline(directory: str) -> Access:
     """Return an `Access` to the repository at ``directory`` that allows no fetch or hook, even within `unconfined`."""
     env = {**scrubbed(os.environ), "GIT_NO_LAZY_FETCH": "1", "GIT_TERMINAL_PROMPT": "0"}

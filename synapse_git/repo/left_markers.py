@@ -16,7 +16,7 @@ from contextlib import closing
 from typing import NamedTuple
 
 from synapse_git.base import files, repo_paths
-from synapse_git.repo import git, lfs, refs, uncommitted
+from synapse_git.repo import git, index_rows, lfs, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects
 
@@ -39,10 +39,8 @@ def conflicts(directory: str) -> dict[str, dict[int, str]]:
     """
     listed = git.start(directory, "ls-files", "-z", "--full-name", "--unmerged", "--resolve-undo", ":/").result()
     stages_by_path: dict[str, dict[int, str]] = {}
-    for entry in repo_paths.from_bytes(listed).split("\0")[:-1]:
-        metadata, _, path = entry.partition("\t")
-        _, blob, stage = metadata.split(" ")
-        stages_by_path.setdefault(path, {})[int(stage)] = blob
+    for row in index_rows.parse(listed):
+        stages_by_path.setdefault(row.path, {})[row.stage] = row.id
     return stages_by_path
 
 

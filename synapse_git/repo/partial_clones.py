@@ -31,13 +31,7 @@ def missing_files(common_dir: str, commits: Collection[str], paths: Collection[s
 
 
 def _missing(common_dir: str, commits: Collection[str], *arguments: str) -> list[str]:
-    import tempfile  # slow to import, and few clones are partial
-
     listing = ("rev-list", "--objects", "--missing=print", "--quiet", "--no-walk", "--stdin")
-    with tempfile.TemporaryFile() as file:
-        file.writelines(f"{commit}\n".encode() for commit in commits)
-        file.seek(0)
-        printed = git.GitProcess(
-            ["-C", common_dir, *listing, *arguments], git.scrubbed(os.environ), stdin=file
-        ).result()
+    stdin = "".join(f"{commit}\n" for commit in commits).encode()
+    printed = git.run_with_input(["-C", common_dir, *listing, *arguments], git.scrubbed(os.environ), stdin)
     return [line[1:].split()[0].decode("ascii") for line in printed.splitlines() if line.startswith(b"?")]

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import os
-import tempfile
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths
-from synapse_git.repo import git, uncommitted
+from synapse_git.repo import git, index_rows, uncommitted
 from synapse_git.repo.git_objects import TreeEntry
 
 ABSENT = ""
@@ -28,12 +27,7 @@ def read(root: str, paths: Collection[str], env: Mapping[str, str]) -> dict[str,
     if not paths:
         return {}
     arguments = ["-C", root, "ls-files", "--stage", "-z", "--", *uncommitted.specs(paths)]
-    entries = {}
-    for line in repo_paths.from_bytes(git.run(arguments, env)).split("\0")[:-1]:
-        fields, _, path = line.partition("\t")
-        mode, blob, _ = fields.split()
-        entries[path] = TreeEntry(int(mode, 8), blob)
-    return entries
+    return {row.path: TreeEntry(row.mode, row.id) for row in index_rows.parse(git.run(arguments, env))}
 
 
 def of_changed_files(root: str, paths: Collection[str]) -> dict[str, FileEntries]:
@@ -81,8 +75,6 @@ def _entry(mode: str, object_id: str) -> str:
 def _run_with_input(root: str, arguments: Sequence[str], records: Sequence[str]) -> None:
     if not records:
         return
-    with tempfile.TemporaryFile() as file:
-        file.writelines(repo_paths.to_bytes(record) + b"\0" for record in records)
-        file.seek(0)
-        words = ["-C", root, "-c", f"core.hooksPath={os.devnull}", *arguments]
-        git.GitProcess(words, git.scrubbed(os.environ), stdin=file).result()
+    listed = b"".join(repo_paths.to_bytes(record) + b"\0" for record in records)
+    words = ["-C", root, "-c", f"core.hooksPath={os.devnull}", *arguments]
+    git.run_with_input(words, git.scrubbed(os.environ), listed)

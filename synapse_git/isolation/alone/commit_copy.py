@@ -7,15 +7,15 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 
-from synapse_git.history.recording.checkout.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree, opened_tree
 from synapse_git.isolation.alone import places
 from synapse_git.isolation.alone.private_copy import Content, PrivateCopy
 from synapse_git.isolation.environment import ignored_files
 from synapse_git.isolation.files import differences, mirror, progress
 from synapse_git.repo import checkout
-from synapse_git.repo.git_objects import GITLINK, GitObjects
+from synapse_git.repo.git_objects import GITLINK
 
 
 @contextmanager
@@ -43,8 +43,7 @@ def temporary(root: str, commit: str, env: Mapping[str, str]) -> Iterator[Privat
 
 def _contents(root: str, prefix: str, commit: str, stack: ExitStack) -> Iterator[Content]:
     """Yield the `Content` of the checkout at ``commit``, and then that of each submodule that ``commit`` has too."""
-    git_dir = checkout.at(root)
-    tree = WorkingTree(root, git_dir, stack.enter_context(closing(GitObjects(checkout.shared(git_dir)))))
+    tree = stack.enter_context(opened_tree(root))
     yield Content(tree, prefix, commit, (), differences.of_commits(root, "HEAD", commit))
     yield from submodules(tree, prefix, commit, stack)
 

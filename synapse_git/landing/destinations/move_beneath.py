@@ -16,7 +16,7 @@ from contextlib import ExitStack, suppress
 from synapse_git.base import repo_paths, texts, watchdog
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index
-from synapse_git.history.recording.checkout.working_tree import WorkingTree
+from synapse_git.history.recording.checkout.working_tree import WorkingTree, opened_tree
 from synapse_git.history.storage import landing_journal, replacing
 from synapse_git.history.storage.landing_journal import Journal
 from synapse_git.history.storage.replacing import NewFile, Replacer
@@ -99,7 +99,7 @@ def run_post_merge(steps: Steps, main: Branch) -> list[str]:
 
 def _move_once(steps: Steps, main: Branch, new: str, edited: Sequence[str], message: str) -> bool:
     with ExitStack() as stack:
-        tree = stack.enter_context(work_merges.working_tree(main.root))
+        tree = stack.enter_context(opened_tree(main.root))
         # If this process is killed, a watchdog process runs `half_moves` to clean up.
         stack.enter_context(watchdog.if_killed(half_moves.__name__, main.root, detached=True))
         update = stack.enter_context(head_update.started(steps, main, new, message))

@@ -19,7 +19,7 @@ from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet
-from synapse_git.repo import git, ref_lists, uncommitted
+from synapse_git.repo import git, index_rows, ref_lists, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.line_authors.agent_staging import AgentStaging
 from synapse_hub.guard.line_authors.named_paths import files_in
@@ -187,7 +187,7 @@ def _index_owners(recorder: Recorder, paths: Sequence[str]) -> dict[str, Writers
     if not paths:
         return {}
     listed = uncommitted.ask(recorder.tree.root, ["ls-files", "--unmerged", "-z"])
-    unmerged = {repo_paths.from_bytes(row.partition(b"\t")[2]) for row in listed.split(b"\0")}
+    unmerged = {row.path for row in index_rows.parse(listed)}
     owners = dict.fromkeys(paths, frozenset({PERSON}))
     for path in paths:
         last = recorder.store.latest_entries_of(recorder.id, path, limit=1)

@@ -11,13 +11,12 @@ from collections import defaultdict
 from collections.abc import Sequence
 
 from synapse_git.agents import agent_tasks
-from synapse_git.base import repo_paths
 from synapse_git.history.recording.losses.rewinds import REWIND
 from synapse_git.history.recovery import stale_saves
 from synapse_git.history.recovery.losses import Loss
 from synapse_git.history.storage.records import STASH_DROP
 from synapse_git.history.storage.store import Stored
-from synapse_git.repo import git, uncommitted
+from synapse_git.repo import git, index_rows, uncommitted
 from synapse_hub.guard.sessions.notice_kinds import LossView
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.watch.repository_history import RepositoryHistory
@@ -86,5 +85,4 @@ def _staged_blobs(root: str, paths: Sequence[str]) -> set[tuple[str, str]]:
         listed = uncommitted.ask(root, ["ls-files", "--stage", "-z", "--", *uncommitted.specs(paths)])
     except git.GitFailed:  # the worktree is gone
         return set()
-    rows = (repo_paths.from_bytes(row).partition("\t") for row in listed.split(b"\0")[:-1])
-    return {(path, fields.split()[1]) for fields, _, path in rows}
+    return {(row.path, row.id) for row in index_rows.parse(listed)}
