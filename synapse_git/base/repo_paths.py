@@ -116,7 +116,7 @@ def common(first: Collection[str], second: Collection[str]) -> list[str]:
     return sorted(found)
 
 
-def fold(path: str, *, case: bool, compose: bool) -> str:
+def fold(path: str, *, case: bool = True, compose: bool = True) -> str:
     """Return a spelling of ``path`` for comparisons on a file system that ignores case or Unicode normalisation.
 
     Args:

@@ -154,11 +154,7 @@ def inside(root: str, reported: Iterable[str]) -> Iterator[str]:
             del parts[-1]
         # FSEvents spells the root as it is on disk. That may differ from `root` in letter case and in the Unicode form
         # of accents.
-        if _folded("/".join(parts[:depth])) == _folded(root) and ".git" not in parts[depth:]:
+        if repo_paths.fold("/".join(parts[:depth])) == repo_paths.fold(root) and ".git" not in parts[depth:]:
             path = repo_paths.from_bytes(os.fsencode("/".join(parts[depth:])))
             # Git on macOS composes accents, whichever form the file system reports.
             yield unicodedata.normalize("NFC", path) if sys.platform == "darwin" else path
-
-
-def _folded(path: str) -> str:
-    return repo_paths.fold(path, case=True, compose=True)

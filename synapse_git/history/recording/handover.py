@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Iterable
+from collections.abc import Collection
 
-from msgspec.structs import replace
-
-from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.lines.writers import names
 from synapse_git.history.recording import relabel
 from synapse_git.history.recording.relabel import Relabel
-from synapse_git.history.storage.store import Store, Stored
+from synapse_git.history.storage.store import Store
 
 
 def agents_with_work(store: Store, worktree: int) -> set[str]:
@@ -27,21 +24,6 @@ def files(store: Store, worktree: int, change: Relabel) -> None:
         states = store.files(worktree).items()
         paths = [path for path, state in states if any(change(owner) != owner for owner in state.ownership.owners)]
         relabel.files(store, worktree, paths, change)
-
-
-def stashed_lines(store: Store, entries: Iterable[Stored], change: Relabel) -> None:
-    """Apply ``change`` to the owners of the lines that ``entries`` stashed. A pop then gives them to the new owner."""
-
-    def hunks(undone: Iterable[Undone]) -> tuple[Undone, ...]:
-        return tuple(replace(hunk, owners=frozenset(map(change, hunk.owners))) for hunk in undone)
-
-    with store.transaction():
-        for stored in entries:
-            entry = replace(stored.entry, stashed=hunks(stored.entry.stashed))
-            if entry != stored.entry:
-                store.put_entry(stored.worktree, stored.path, entry, replaces=stored.id)
-                # `put_entry` computes the status anew, so restore it.
-                store.set_status([stored.id], stored.status)
 
 
 def rename_author(store: Store, kinds: Collection[str], old: Collection[str], new: str) -> None:

@@ -20,6 +20,11 @@ def resolved(paths: Sequence[str]) -> list[str]:
     return [*dict.fromkeys([*itself, *(os.path.realpath(path) for path in paths if os.path.islink(path))])]
 
 
+def encoded(paths: Sequence[str]) -> tuple[bytes, ...]:
+    """Return the `resolved` paths in the form that the edit history stores."""
+    return tuple(map(os.fsencode, resolved(paths)))
+
+
 def files_in(history: RepositoryHistory, here: Checkout, paths: Sequence[str]) -> list[str]:
     """Return the absolute ``paths`` that are inside ``here``, converted to the relative names that Git uses there."""
     watched = history.checkout(here)

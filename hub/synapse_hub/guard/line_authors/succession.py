@@ -18,7 +18,7 @@ from synapse_git.agents.actor import Actor
 from synapse_git.base import processes
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.lines.writers import Writer
-from synapse_git.history.recording import handover
+from synapse_git.history.recording import handover, relabel
 from synapse_git.history.recording.relabel import Relabel
 from synapse_git.history.storage.store import Store
 from synapse_git.repo.checkout import Checkout
@@ -193,4 +193,4 @@ def _relabel(store: Store, checkouts: Collection[WatchedCheckout], change: Relab
     for watched in checkouts:
         with watched.lock:
             handover.files(store, watched.recorder.id, change)
-            handover.stashed_lines(store, store.stashed_removals(watched.recorder.id), change)
+            relabel.stashed_lines(store, store.stashed_removals(watched.recorder.id), change)

@@ -66,8 +66,8 @@ class LetterCase:
         for name in path.split("/"):
             names = self._listing(spelled)
             if name not in names and os.path.lexists(self._full(os.path.join(spelled, name))):
-                wanted = _folded(name)
-                listed = next((other for other in names if _folded(other) == wanted), name)
+                wanted = repo_paths.fold(name)
+                listed = next((other for other in names if repo_paths.fold(other) == wanted), name)
                 # macOS may list names with decomposed accents. Compose them, as Git does.
                 name = unicodedata.normalize("NFC", listed)
             spelled = os.path.join(spelled, name)
@@ -79,7 +79,7 @@ class LetterCase:
         for name in on_disk.split("/"):
             directories, paths = paths, []
             for directory in directories:
-                paths += self._committed(directory).get(_folded(name), [])
+                paths += self._committed(directory).get(repo_paths.fold(name), [])
         return [path for path in paths if self._on_disk(path) == on_disk]
 
     def _listing(self, directory: str) -> set[str]:
@@ -96,9 +96,5 @@ class LetterCase:
         if directory not in self._committed_names:
             by_name = self._committed_names[directory] = {}
             for name in self._objects.directory(self._head, directory):
-                by_name.setdefault(_folded(name), []).append(os.path.join(directory, name))
+                by_name.setdefault(repo_paths.fold(name), []).append(os.path.join(directory, name))
         return self._committed_names[directory]
-
-
-def _folded(name: str) -> str:
-    return repo_paths.fold(name, case=True, compose=True)

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Sequence
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.files import read
-from synapse_hub.guard.calls.intent import edit_preview
+from synapse_hub.guard.calls.intent import edit_preview, edit_steps
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.intent.patch_hunks import PatchHunk
 
@@ -28,11 +27,11 @@ def failing_hunks(intent: Intent, arguments: object) -> dict[str, list[PatchHunk
     failing = {}
     written: set[str] = set()
     for section in edit_preview.patch_sections(arguments):
-        path = _resolved(section.path, intent)
+        path = edit_steps.absolute(section.path, intent.edit_directory)
         # Skip a file that an earlier section of the patch writes, since its content on disk is then out of date.
         if section.verb == "Update" and path not in written and (hunks := _missing_in_file(path, section.hunks)):
             failing[path] = hunks
-        written |= {path, _resolved(section.moved_to or section.path, intent)}
+        written |= {path, edit_steps.absolute(section.moved_to or section.path, intent.edit_directory)}
     return failing
 
 
@@ -40,10 +39,6 @@ def missing_in(content: bytes, hunks: Sequence[PatchHunk]) -> list[PatchHunk]:
     """List the hunks that quote lines which ``content`` lacks."""
     text = _loose_lines(content)
     return [hunk for hunk in hunks if _loose_lines(hunk.old.encode(errors="replace")) not in text]
-
-
-def _resolved(path: str, intent: Intent) -> str:
-    return os.path.normpath(os.path.join(intent.edit_directory, os.path.expanduser(path)))
 
 
 def _missing_in_file(path: str, hunks: Sequence[PatchHunk]) -> list[PatchHunk]:

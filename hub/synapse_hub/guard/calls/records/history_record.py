@@ -29,7 +29,7 @@ from synapse_hub.guard.calls.intent.call_scopes import NearbyWorktrees
 from synapse_hub.guard.calls.intent.call_steps import steps_of
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 from synapse_hub.guard.line_authors import real_directories
-from synapse_hub.guard.line_authors.named_paths import relative, resolved
+from synapse_hub.guard.line_authors.named_paths import encoded, relative
 from synapse_hub.guard.line_authors.sync_points import by_repository
 from synapse_hub.guard.transport import receipts
 from synapse_hub.watch import file_clock
@@ -84,7 +84,7 @@ class HistoryRecord:
             # the call from when its hook arrived.
             time.time() if synced_at else receipts.current().arrived_at,
             intent.reason,
-            _encoded_paths([*intent.named, *intent.unstashed]),
+            encoded([*intent.named, *intent.unstashed]),
             intent.writes,
             event.exact and intent.is_edit,
             synced=synced_at,
@@ -126,7 +126,7 @@ class HistoryRecord:
         # No hook announced this edit, so make up its record now. `EDIT` is the `reason` of every edit tool's call.
         if not calls and intent.edits:
             began = ended - _UNANNOUNCED_S
-            unannounced = Call(self._id, self._agent, began, EDIT, _encoded_paths(intent.edits), exact=event.exact)
+            unannounced = Call(self._id, self._agent, began, EDIT, encoded(intent.edits), exact=event.exact)
             calls = [(history, unannounced) for history in repositories]
         may_write_source = bool(intent.named) or intent.writes == "anything"
         # The check before this command broke off, so the call was never opened and its changes cannot be recorded.
@@ -185,10 +185,6 @@ def _job_began(call: Call, event: AgentEvent) -> float:
     if event.interrupted:
         return 0.0
     return time.time() if event.moment is Moment.AFTER else call.running_since or call.began
-
-
-def _encoded_paths(paths: Sequence[str]) -> tuple[bytes, ...]:
-    return tuple(map(os.fsencode, resolved(paths)))
 
 
 def _may_have_written(history: RepositoryHistory, call: Call) -> bool:

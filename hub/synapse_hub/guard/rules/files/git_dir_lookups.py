@@ -75,7 +75,8 @@ def unlinked(paths: Sequence[str]) -> list[str]:
 def agent_hooks(here: Checkout, removed: Sequence[str]) -> Iterator[Fact]:
     """Yield a `Damage` for each file with our agent hooks that lies within the absolute paths ``removed``."""
     for path in (f"{here.root}/{name}" for name in _AGENT_HOOKS):
-        if any(repo_paths.covers(removed_path, path) for removed_path in removed) and b"synapse-git" in _content(path):
+        is_removed = any(repo_paths.covers(removed_path, path) for removed_path in removed)
+        if is_removed and b"synapse-git" in files.read_or_empty(path, _MAX_READ_BYTES):
             yield Damage(path, "agent hooks")
 
 
@@ -194,7 +195,3 @@ def _has_submodule_in(ctx: CheckContext, here: Checkout, path: str) -> bool:
     tree = ctx.work.checkout(here).recorder.tree
     git_dirs = [os.path.realpath(checkout.at(tree.full(inner))) for inner in tree.submodules()]
     return any(repo_paths.covers(path, git_dir) or repo_paths.covers(git_dir, path) for git_dir in git_dirs)
-
-
-def _content(path: str) -> bytes:
-    return files.read_or_empty(path, _MAX_READ_BYTES)
