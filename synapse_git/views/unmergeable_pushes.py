@@ -10,7 +10,7 @@ import os
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, repo_paths, texts
 from synapse_git.merging import merged_branches
 from synapse_git.protocol.items import Item, Kind
 from synapse_git.repo import branch_refs, checkout, commit_lists, git_config, pushed_branches
@@ -88,7 +88,7 @@ def _is_own_proposal(known: Bases, branch: _PushedBranch) -> bool:
 
 def _item(repository: str, root: str, branch: _PushedBranch, paths: Sequence[str]) -> Item:
     local, pushed, base = branch
-    name, files = repo_paths.show(local.short), texts.few([*map(repo_paths.show, paths)])
+    name, files = repo_paths.show(local.short), path_lists.few(paths)
     text = f"{name} is pushed, but conflicts with {repo_paths.show(base.short)} in {files}"
     if unpushed := commit_lists.count(repository, local.commit, f"^{pushed.commit}", f"^{base.commit}"):
         text += f". It has {texts.count(unpushed, 'unpushed commit')}"

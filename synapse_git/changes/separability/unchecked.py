@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from synapse_git.base import package_managers, repo_paths, texts
+from synapse_git.base import package_managers, path_lists
 from synapse_git.changes.separability import names
 from synapse_git.changes.separability.cuts import Cut, CutVersion
 from synapse_git.languages import parsers
@@ -38,7 +38,7 @@ def paths(cuts: Sequence[Cut]) -> list[str]:
 
 
 def note(unchecked: Sequence[str]) -> str:
-    listed = texts.few([repo_paths.show(path) for path in unchecked], _SHOWN)
+    listed = path_lists.few(unchecked, _SHOWN)
     return f"could not fully check for undefined names in {listed} (no parser, or a syntax error). Test the result"
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, texts
 from synapse_git.changes.undo.request import MAX_CHANGED_LINES, KeptChange, UndoResult
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.storage.turns import Turn
@@ -102,7 +102,7 @@ def about_new_ignored(outcome: UndoResult, reader: str = "") -> list[str]:
 
 
 def _listed(paths: Sequence[str]) -> str:
-    return texts.few([*map(repo_paths.show, paths)], _NAMED_FILES)
+    return path_lists.few(paths, _NAMED_FILES)
 
 
 def _describe_blocking_edit(kept: KeptChange, writer: str, reader: str) -> str:

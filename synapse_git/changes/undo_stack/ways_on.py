@@ -19,7 +19,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from synapse_git.base import files, repo_paths, texts
+from synapse_git.base import files, path_lists, repo_paths, texts
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import UsageError
 from synapse_git.changes.turns import review
@@ -433,4 +433,4 @@ def _joined(phrases: Sequence[str]) -> str:
 
 
 def _files(plan: UndoResult) -> str:
-    return texts.few([*map(repo_paths.show, changed_paths(plan))], _NAMED_FILES)
+    return path_lists.few(changed_paths(plan), _NAMED_FILES)

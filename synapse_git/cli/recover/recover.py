@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 import click
 
 from synapse_git.agents import agent_names
-from synapse_git.base import repo_paths, sqlite_files, texts
+from synapse_git.base import path_lists, repo_paths, sqlite_files, texts
 from synapse_git.base.errors import CheckoutError, UsageError
 from synapse_git.cli.common import output, patterns
 from synapse_git.cli.common.command import command, text
@@ -297,7 +297,7 @@ def _forget(context: Context, paths: Sequence[str]) -> None:
             duplicates = {path for path in (*duplicates, *forgotten.twins) if not repo_paths.covers(opened.path, path)}
     lines = [f"The copies of {count} file{'s' * (count != 1)} are erased." if count else "No saved copies found."]
     if duplicates:
-        lines.append(f"The same content is still kept as {texts.few([*map(repo_paths.show, sorted(duplicates))])}.")
+        lines.append(f"The same content is still kept as {path_lists.few(sorted(duplicates))}.")
     lines.append(
         "A file is copied again when it changes. To prevent that: git config --add synapse.history.exclude PATTERN"
     )

@@ -10,7 +10,7 @@ import os
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from synapse_git.base import layout, repo_paths, texts
+from synapse_git.base import layout, path_lists, repo_paths, texts
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.history_access import Opened, OpenHistories, history_at
 from synapse_git.history.lines.writers import YOU
@@ -154,7 +154,7 @@ def _caveats(recorded: Sequence[periods.Period], gaps: Sequence[periods.Period],
         spans = [f"from {moment(gap.start)} to {moment(gap.end)}" for gap in reversed(gaps)]
         lines.append(f"Not recorded: before {moment(recorded[0].start)}, and {texts.few(spans, _SHOWN_GAPS)}.")
     if uncopied:
-        lines.append(f"No copy is kept of {texts.few([*map(repo_paths.show, uncopied)])}: over a limit, or excluded.")
+        lines.append(f"No copy is kept of {path_lists.few(uncopied)}: over a limit, or excluded.")
     return lines
 
 

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from synapse_git.agents import agent_names, agent_tasks, pending_calls, running_calls, unchecked_calls
 from synapse_git.agents.programs import PROGRAMS, program_of
-from synapse_git.base import hub_process, repo_paths, texts
+from synapse_git.base import hub_process, path_lists, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.cli.common import other_hosts
 from synapse_git.cli.common.context import Context
@@ -140,9 +140,7 @@ def _add_history(warnings: Warnings, here: Checkout, env: Mapping[str, str], rea
                 f"perhaps from a container. Its files are still there. To repair it: {repair}"
             )
     if large := [path for states in pending for path, state in states.items() if upkeep.is_too_large(path, state)]:
-        warnings.other.append(
-            f"too large to be copied, so it could not be recovered: {texts.few([*map(repo_paths.show, large)])}"
-        )
+        warnings.other.append(f"too large to be copied, so it could not be recovered: {path_lists.few(large)}")
 
 
 def _add_landings(warnings: Warnings, here: Checkout, seen: Mapping[str, float]) -> None:

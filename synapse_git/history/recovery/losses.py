@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, repo_paths, texts
 from synapse_git.history.lines.writers import Writer, names
 from synapse_git.history.recovery.loss_ids import LossId
 from synapse_git.history.storage.records import Copy
@@ -56,7 +56,7 @@ class Loss(NamedTuple):
         return self.writer.is_doubtful and all(stored.entry.after.mode for stored in self.entries)
 
     def files(self) -> str:
-        return texts.few([*map(repo_paths.show, self.paths)], 5)
+        return path_lists.few(self.paths, 5)
 
     @property
     def kept(self) -> dict[str, Copy]:
@@ -77,7 +77,7 @@ class Loss(NamedTuple):
         why = " or ".join(sorted(set(map(_why_uncopied, uncopied.values()))))
         if not kept:
             return f"No copy was kept: it was {why}"
-        files = texts.few([*map(repo_paths.show, sorted(uncopied))], 5)
+        files = path_lists.few(sorted(uncopied), 5)
         return f"No copy was kept of {files}: it was {why}. The rest has one. {self._advice()}"
 
     def command(self) -> str:

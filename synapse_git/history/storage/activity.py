@@ -15,7 +15,7 @@ from enum import StrEnum
 
 import msgspec
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists
 from synapse_git.history.storage.store import HistoryError, Store, Stored
 
 FORMAT = 1
@@ -76,7 +76,7 @@ def record(
     to: str = "",
 ) -> None:
     """Store an activity. A failure to store it is ignored, because the files have already been changed."""
-    files = texts.few([*map(repo_paths.show, sorted(paths))], _MAX_NAMED_FILES)
+    files = path_lists.few(sorted(paths), _MAX_NAMED_FILES)
     activity = Activity(FORMAT, action, time.time(), actor, files, writer, part, whole_turns, to)
     with suppress(HistoryError):
         store.put_fact(_KIND, f"{activity.at:.6f}", msgspec.msgpack.encode(activity))

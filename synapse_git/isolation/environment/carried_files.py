@@ -12,7 +12,7 @@ import stat
 from collections.abc import Iterable, Iterator
 
 from synapse_git.agents import programs
-from synapse_git.base import repo_paths, sqlite_files, texts
+from synapse_git.base import path_lists, repo_paths, sqlite_files
 from synapse_git.history.storage import selection
 from synapse_git.isolation.files import databases, mirror
 from synapse_git.isolation.files.relocation import Relocation
@@ -124,4 +124,4 @@ def _content_if_small(full: str) -> bytes:
 
 
 def _listed(paths: Iterable[str]) -> str:
-    return texts.few([*map(repo_paths.show, dict.fromkeys(paths))])
+    return path_lists.few(dict.fromkeys(paths))

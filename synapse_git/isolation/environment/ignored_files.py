@@ -14,7 +14,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git.agents import programs
-from synapse_git.base import content_kinds, files, layout, repo_paths, texts
+from synapse_git.base import content_kinds, files, layout, path_lists, repo_paths
 from synapse_git.history.storage import selection
 from synapse_git.history.storage.selection import Patterns, RecordingRules
 from synapse_git.isolation.files import databases
@@ -149,7 +149,7 @@ def without_caches(paths: Iterable[str]) -> list[str]:
 
 
 def left_out_note(paths: Sequence[str]) -> str:
-    shown = texts.few([*map(repo_paths.show, paths)], _MOST_NAMED)
+    shown = path_lists.few(paths, _MOST_NAMED)
     advice = f"To have an ignored path copied, list it in {INCLUDE_FILE}. If it is build output, build there instead"
     if len(paths) == 1:
         return f"Git ignores {shown}, so it was not copied. {advice}"

@@ -7,7 +7,7 @@ import os
 from collections.abc import Collection, Iterator
 from fnmatch import fnmatchcase
 
-from synapse_git.base import files, package_managers, repo_paths, texts
+from synapse_git.base import files, package_managers, path_lists, repo_paths, texts
 from synapse_git.isolation.environment.ignored_files import Environment
 
 # The entries that an install touches in its directory. Their times show when it ran. Caches such as node_modules/.vite
@@ -72,7 +72,7 @@ def note_after_pull(root: str, changed: Collection[str]) -> str:
     locks = [path for path in sorted(changed) if needs_install(path) and os.path.exists(f"{root}/{path}")]
     if not locks:
         return ""
-    names = texts.few([*map(repo_paths.show, locks)])
+    names = path_lists.few(locks)
     install = " && ".join(install_command(root, lock, is_shared=True) for lock in locks)
     return f"the new commits change {names}. To install that, run in the checkout's top directory: {install}"
 

@@ -12,9 +12,9 @@ import subprocess
 from collections.abc import Callable, Collection, Sequence
 from contextlib import AbstractContextManager, ExitStack
 
-from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.interruptions import forwarded
+from synapse_git.base.path_lists import few
 from synapse_git.changes.commit.committing import HookResult, StagedCommit
 from synapse_git.isolation.alone import places
 from synapse_git.isolation.alone.launch import Launch
@@ -95,9 +95,9 @@ def _is_cleared(fix: Fix, status: int) -> bool:
 
 def _mention_omissions(merged: Sequence[MergedFix], dropped: Collection[str], say: Callable[[str], None]) -> None:
     if incomplete := [fix.path for fix in merged if not fix.is_complete]:
-        say(f"the checkout lacks some of the hook's fixes, which overlap others' changes in {_listed(incomplete)}")
+        say(f"the checkout lacks some of the hook's fixes, which overlap others' changes in {few(incomplete)}")
     if dropped:
-        say(f"what the hook has staged of {_listed(sorted(dropped))} stays out of the commit")
+        say(f"what the hook has staged of {few(sorted(dropped))} stays out of the commit")
 
 
 def _variables_from_git(commit: StagedCommit) -> dict[str, str]:
@@ -126,7 +126,3 @@ def _execute(command: Launch, variables: dict[str, str]) -> int:
     if signals.caught:
         raise KeyboardInterrupt
     return abs(status)
-
-
-def _listed(paths: Sequence[str]) -> str:
-    return texts.few([*map(repo_paths.show, paths)])

@@ -13,7 +13,7 @@ import os
 from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.isolation.environment import foreign_output, ignored_files, leads_back, lock_files, pnpm, variables
 from synapse_git.isolation.environment.carrier import Carrier
@@ -84,7 +84,7 @@ class Preparation:
         # Warn about anything that would make commands in the worktree use the original checkout.
         self._notes += leads_back.warnings(self._original, self._root, self._env)
         if names := variables.leading_back(self._env, self._relocation):
-            shown = texts.few([*map(repo_paths.show, names)])
+            shown = path_lists.few(names)
             self._notes.append(
                 f"in this shell, {shown} points into the original checkout. Change that for the worktree"
             )
@@ -149,7 +149,7 @@ class Preparation:
                     raise
                 denied.append(path)
         if denied:
-            self._notes.append(f"not copied (no write permission): {_listed(denied)}")
+            self._notes.append(f"not copied (no write permission): {path_lists.few(denied)}")
         return arrived
 
     def _fill(self, original: str, root: str, prefix: str, submodule: submodules.Submodule, staged: str) -> bool:
@@ -190,11 +190,11 @@ class Preparation:
         copied = {*self.copied}
         copied_here = [path for path in environment.carried if prefix + path in copied]
         if unignored := copied_here and ignored_files.not_ignored_in(root, copied_here):
-            shown = _listed([prefix + path for path in unignored])
+            shown = path_lists.few([prefix + path for path in unignored])
             yield f"do not commit {shown}: the rule that ignores it in the original is not on the branch"
         if links := [prefix + path for path in environment.carried if self._leads_back(f"{root}/{path}")]:
             yield (
-                f"{_listed(links)} points into the original checkout, and a write there changes that. "
+                f"{path_lists.few(links)} points into the original checkout, and a write there changes that. "
                 "Remove the link, then run: synapse-git prepare"
             )
 
@@ -202,7 +202,3 @@ class Preparation:
         """Return true if the path resolves into the original checkout, and not into the worktree."""
         real = os.path.realpath(full)
         return repo_paths.covers(self._original, real) and not repo_paths.covers(self._root, real)
-
-
-def _listed(paths: Collection[str]) -> str:
-    return texts.few([*map(repo_paths.show, paths)])

@@ -15,7 +15,7 @@ from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from synapse_git.base import files, repo_paths, texts
+from synapse_git.base import files, path_lists, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused, SynapseError
 from synapse_git.base.interruptions import interruptible
 from synapse_git.changes.commit import adjustments, committing
@@ -265,4 +265,4 @@ def _stamps(root: str, paths: Sequence[str]) -> list[files.Stamp]:
 
 
 def _listed(paths: Sequence[str]) -> str:
-    return texts.few([*map(repo_paths.show, paths)], _MOST_NAMED)
+    return path_lists.few(paths, _MOST_NAMED)

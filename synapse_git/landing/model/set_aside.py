@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from synapse_git.base import files, repo_paths, texts
+from synapse_git.base import files, path_lists, repo_paths
 from synapse_git.base.versioned_files import Format, NewerFile
 from synapse_git.isolation.files import mirror
 
@@ -44,7 +44,7 @@ class SetAsideFiles(NamedTuple):
         return f"{self.folder}/files"
 
     def describe(self) -> str:
-        names = texts.few([*map(repo_paths.show, self.paths)])
+        names = path_lists.few(self.paths)
         until = time.strftime("%Y-%m-%d", time.localtime(self.at + _KEPT_S))
         return f"moved {names} to {repo_paths.show(self.place)}, kept until {until}"
 

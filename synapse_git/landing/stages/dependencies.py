@@ -6,7 +6,7 @@ installed from the old one.
 
 from __future__ import annotations
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, texts
 from synapse_git.isolation.environment import ignored_files, lock_files
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
@@ -29,7 +29,7 @@ def advice(invocation: LandContext, branch: Branch, main: Branch) -> str:
     locks |= _not_installed(invocation, branch)
     if not locks:
         return ""
-    names = texts.few([*map(repo_paths.show, sorted(locks))])
+    names = path_lists.few(sorted(locks))
     why = f"{names} has changed, so the dependencies may be out of date"
     install = " && ".join(lock_files.install_command(branch.root, lock) for lock in sorted(locks))
     if temporary_worktrees.is_at(branch.root):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Collection, Iterator
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, repo_paths
 from synapse_git.landing.model import branches, uncommitted_files
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.outcome import NotLanded, Reason
@@ -28,7 +28,7 @@ def protect(here: Checkout, branch: Branch, main: Branch, last: str) -> None:
     written.update(_relocated(branch.root, base, added_by_main, branch.commit, added_by_branch))
     uncommitted = uncommitted_files.blocking(branch.root, written)
     if uncommitted and (paths := uncommitted_files.untracked(branch.root, uncommitted)):
-        names = texts.few([*map(repo_paths.show, paths)])
+        names = path_lists.few(paths)
         detail = f"combining it with {main.shown} would overwrite untracked files in its worktree: {names}"
         raise NotLanded(Reason.IN_THE_WAY, detail, "Move them away, then land again", paths=paths)
 

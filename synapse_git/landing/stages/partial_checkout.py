@@ -11,7 +11,7 @@ import tempfile
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
-from synapse_git.base import files, repo_paths, texts
+from synapse_git.base import files, path_lists, repo_paths, texts
 from synapse_git.landing.model import branches, uncommitted_files
 from synapse_git.landing.model.steps import Steps
 from synapse_git.repo import checkout, git, refs
@@ -39,7 +39,7 @@ def put_back(here: Checkout, steps: Steps, root: str, old: str, new: str) -> str
     still_changed = uncommitted_files.blocking(root, changes)
     if not still_changed:
         return ""
-    advice = f"Git may have left {texts.few([*map(repo_paths.show, still_changed)])} half written"
+    advice = f"Git may have left {path_lists.few(still_changed)} half written"
     # The letter A means that only the new commit has the file, so HEAD has no version to restore.
     if tracked := [texts.shell(path) for path in still_changed if changes.get(path, "A") != "A"]:
         command = f"git -C {texts.shell(root)} --literal-pathspecs checkout HEAD -- {' '.join(tracked)}"

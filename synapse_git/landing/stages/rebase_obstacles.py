@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import re
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, texts
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Pull
 from synapse_git.landing.model.invocation import LandContext
@@ -67,7 +67,7 @@ def _other_agent(invocation: LandContext) -> str:
 
 def _edits(here: Checkout) -> str:
     edited = [*stopped_rebase.changed_files(here), *_hidden_edits(here.root)]
-    return f"of uncommitted edits in {texts.few([*map(repo_paths.show, edited)], 10)}" if edited else ""
+    return f"of uncommitted edits in {path_lists.few(edited, 10)}" if edited else ""
 
 
 def _hidden_edits(root: str) -> list[str]:

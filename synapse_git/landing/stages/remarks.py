@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, repo_paths, texts
 from synapse_git.landing.model import branches, uncommitted_files
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import LandContext
@@ -71,7 +71,7 @@ def changed_by_tests(root: str, leftovers: Mapping[str, int]) -> Iterator[str]:
     The landing does not reset those files, because somebody may have saved one of them.
     """
     if root and (changed := uncommitted_files.changed_paths(root, leftovers)):
-        yield f"changed during the tests, and not landed: {texts.few([*map(repo_paths.show, changed)])}"
+        yield f"changed during the tests, and not landed: {path_lists.few(changed)}"
 
 
 def on_all(invocation: LandContext, main: Branch, outcomes: Sequence[LandResult]) -> list[str]:

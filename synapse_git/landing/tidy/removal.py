@@ -15,6 +15,7 @@ import psutil
 
 from synapse_git.base import process_table, processes, repo_paths, texts
 from synapse_git.base.interruptions import uninterrupted
+from synapse_git.base.path_lists import few
 from synapse_git.isolation.environment import leads_back
 from synapse_git.landing.model import branches, set_aside
 from synapse_git.landing.model.branches import Branch
@@ -58,7 +59,7 @@ class TidyDecision(NamedTuple):
         """The reason why the branch is kept although its worktree is removed, or '' in any other case."""
         if self.kept or not self.also_in:
             return ""
-        return f"the branch stays, since it is also checked out in {_listed(self.also_in)}"
+        return f"the branch stays, since it is also checked out in {few(self.also_in)}"
 
 
 def judge(here: Checkout, branch: Branch, main_root: str, people: Sequence[str]) -> TidyDecision:
@@ -88,7 +89,7 @@ def carry_out(here: Checkout, steps: Steps, verdict: TidyDecision) -> TidyDecisi
         try:
             entry = set_aside.move(here.common_dir, branch.root, verdict.doubtful) if verdict.doubtful else None
         except OSError as error:
-            why = f"{_listed(verdict.doubtful)} cannot be moved to the git dir ({error.strerror})"
+            why = f"{few(verdict.doubtful)} cannot be moved to the git dir ({error.strerror})"
             return TidyDecision(branch, f"{why}. Move or delete that yourself, then run this again")
         kept = _remove(here, steps, branch, keeps_branch=bool(also_in))
         # If the removal has failed and the worktree is still there, move its files back.
@@ -152,7 +153,7 @@ def _judge_content(branch: Branch, main_root: str) -> TidyDecision:
             return TidyDecision(branch, f"a {operation.noun} is unfinished in {place}")
         unique_files = own_files.find(root, os.path.normpath(f"{main_root}/{path}"))
         if unique_files.work:
-            return TidyDecision(branch, f"{place} has files that exist nowhere else: {_listed(unique_files.work)}")
+            return TidyDecision(branch, f"{place} has files that exist nowhere else: {few(unique_files.work)}")
         doubtful += [os.path.join(path, inner) for inner in unique_files.doubtful]
     if with_commits := own_refs.submodule_with_commits(branch.root, main_root, submodules):
         name, commit = with_commits
@@ -162,7 +163,7 @@ def _judge_content(branch: Branch, main_root: str) -> TidyDecision:
         return TidyDecision(branch, f"{why}. Push them first. If the user wants them gone, remove the worktree by hand")
     if private := own_refs.private_refs(branch):
         keep = f"git -C {texts.shell(branch.root)} tag NAME {texts.shell(private[0])}"
-        return TidyDecision(branch, f"only its worktree has what is in {_listed(private)}. Keep that first: {keep}")
+        return TidyDecision(branch, f"only its worktree has what is in {few(private)}. Keep that first: {keep}")
     return TidyDecision(branch, doubtful=sorted(doubtful))
 
 
@@ -173,7 +174,3 @@ def _submodules(root: str) -> Iterator[str]:
         if entry.startswith("160000 ") and os.path.lexists(f"{root}/{path}/.git"):
             yield path
             yield from (f"{path}/{inner}" for inner in _submodules(f"{root}/{path}"))
-
-
-def _listed(paths: Sequence[str]) -> str:
-    return texts.few([*map(repo_paths.show, paths)])

@@ -10,7 +10,7 @@ import os
 from collections.abc import Sequence
 from contextlib import closing
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, texts
 from synapse_git.changes.uncommitted import earlier_work
 from synapse_git.repo import guard_settings, operations, refs
 from synapse_git.repo.checkout import Checkout
@@ -103,7 +103,7 @@ def _refusal(
     agent: str, here: Checkout, earlier_paths: Sequence[str], other_paths: Sequence[str], options: CommitOptions
 ) -> Explanation:
     """Explain the refusal. ``earlier_paths`` have changes from before the agent started, and ``other_paths`` do not."""
-    named, root = texts.few([*map(repo_paths.show, earlier_paths)], _MAX_NAMED_FILES), texts.shell(here.root)
+    named, root = path_lists.few(earlier_paths, _MAX_NAMED_FILES), texts.shell(here.root)
     reason = f"this commit has changes that were uncommitted before {texts.safe(agent)} was started: {named}"
     remedies = []
     if other_paths:

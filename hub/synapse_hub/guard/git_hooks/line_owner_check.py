@@ -21,7 +21,7 @@ from dataclasses import replace
 
 from synapse_git.agents import agent_names, rights
 from synapse_git.agents.rights import Permission, Verb
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, texts
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.claims.proposed_change import ProposedChange
 from synapse_hub.guard.git_hooks import committed_corrections, refusal_context
@@ -167,6 +167,6 @@ def _remarks_on_earlier_sessions(work: Commit) -> list[str]:
     }
     if not owners:
         return []
-    files = texts.few([*map(repo_paths.show, owners)], _MAX_NAMED_FILES)
+    files = path_lists.few(owners, _MAX_NAMED_FILES)
     names = " and ".join(sorted({*map(texts.safe, owners.values())}))
     return [f"this commit has the work that an earlier session, {names}, left in {files}"]

@@ -19,7 +19,7 @@ from synapse_git.agents import pending_calls
 from synapse_git.agents.agent_names import session_of
 from synapse_git.agents.consent import PERSON, ApprovalItem, Degree
 from synapse_git.agents.running_calls import RunningCall
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import index_entries
@@ -151,7 +151,7 @@ class RefusedSweeps:
         sweep.refusal = None
         self._refused_in.pop(session_of(refusal.agent), None)
         if entries:
-            files = texts.few([*map(repo_paths.show, sorted(entries))])
+            files = path_lists.few(sorted(entries))
             notice = f"synapse-git: The user's edits that you staged for the refused commit were unstaged: {files}"
             self._sessions.notices.add(self._sessions.listener(refusal.agent), notice)
 

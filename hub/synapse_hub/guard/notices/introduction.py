@@ -11,7 +11,7 @@ from collections import defaultdict
 from functools import partial
 
 from synapse_git.agents import agent_tasks
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, repo_paths, texts
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.changes.uncommitted.checkout_work import names_of
 from synapse_git.history.storage import turns
@@ -128,7 +128,7 @@ def _own_tasks(sessions: Sessions, claims: ClaimChecks, agent: str) -> list[str]
     lines = []
     for claim in explicit[:_MAX_TASKS]:
         task = texts.shell(claim.task_id)
-        paths = texts.few([repo_paths.show(path) for path in claim.scope()])
+        paths = path_lists.few(claim.scope())
         if claim.process:
             lines.append(f"A run holds task {task} ({paths}) for you, until its command ends.")
         else:

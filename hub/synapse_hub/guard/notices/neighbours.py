@@ -13,7 +13,7 @@ from typing import NamedTuple
 from synapse_git.agents import agent_names, agent_tasks, ended_holders
 from synapse_git.agents.agent_names import session_of
 from synapse_git.agents.known_actors import WorkState
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, texts
 from synapse_git.history.lines.writers import PERSON, Writer, names
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage.store import FileSet, Stored
@@ -158,7 +158,7 @@ def _advance(bookmark: Bookmark, recorder: Recorder) -> list[Stored]:
 
 
 def _few(paths: Sequence[str]) -> str:
-    return texts.few([*map(repo_paths.show, paths)], _MAX_FILES)
+    return path_lists.few(paths, _MAX_FILES)
 
 
 def _edited_by_the_person(recorder: Recorder) -> list[str]:

@@ -9,7 +9,7 @@ import os
 from collections.abc import Sequence
 from functools import cached_property
 
-from synapse_git.base import content_kinds, repo_paths, texts
+from synapse_git.base import content_kinds, path_lists, repo_paths, texts
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import FileVersions, VersionRef
@@ -90,9 +90,9 @@ class OthersEdits:
         destinations = self._destinations()
         if not destinations:
             return f"{who} deleted {repo_paths.show(self.path)}"
-        text = f"{who} moved the code of {repo_paths.show(self.path)} to {_few(destinations)}"
+        text = f"{who} moved the code of {repo_paths.show(self.path)} to {path_lists.few(destinations)}"
         own = [path for path in destinations if self._has_lines_of(reader, path)]
-        return f"{text} (your lines are in {_few(own)})" if own else text
+        return f"{text} (your lines are in {path_lists.few(own)})" if own else text
 
     def _destinations(self) -> list[str]:
         """Return the files to which the code of the deleted file was moved.
@@ -143,7 +143,3 @@ def _writers(changes: Sequence[Stored]) -> str:
 
 def _code(lines: Sequence[bytes]) -> set[bytes]:
     return {line.strip() for line in lines if line_matching.is_significant(line)}
-
-
-def _few(paths: Sequence[str]) -> str:
-    return texts.few([*map(repo_paths.show, paths)])

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, repo_paths, texts
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.changes.undo.request import UndoRequest, UndoResult
@@ -91,7 +91,7 @@ def tied_changes(plan: UndoResult) -> ActionReply:
 
 def files(paths: Sequence[str]) -> str:
     """Name the first few paths, for display."""
-    return texts.few([*map(repo_paths.show, paths)])
+    return path_lists.few(paths)
 
 
 def _name_changes(work: Work, request: UndoRequest, outcome: UndoResult) -> str:

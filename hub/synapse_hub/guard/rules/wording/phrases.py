@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 
 from synapse_git.agents.rights import Relation
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, repo_paths, texts
 from synapse_hub.guard.rules.model.facts import Loss, NamedCommit
 from synapse_hub.guard.rules.model.owners import Owner
 from synapse_hub.guard.rules.verdicts.objections import Harm
@@ -62,7 +62,7 @@ def persons_edits(edited: Sequence[str]) -> str:
 
 
 def paths(given: Sequence[str], most: int = _MAX_NAMED_FILES) -> str:
-    return texts.few([*map(repo_paths.show, given)], most)
+    return path_lists.few(given, most)
 
 
 def commits(named: Sequence[NamedCommit]) -> str:
