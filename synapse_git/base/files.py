@@ -56,29 +56,38 @@ def open_file(full: str) -> BinaryIO:
     return open(os.open(full, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC), "rb")
 
 
+def stat_or_none(path: str, *, follow_symlinks: bool = True) -> os.stat_result | None:
+    """Return what `os.stat` says about ``path``, or None if it is missing or cannot be reached."""
+    try:
+        return os.stat(path, follow_symlinks=follow_symlinks)
+    except OSError:
+        return None
+
+
+def statuses_below(folder: str) -> Iterator[os.stat_result]:
+    """Yield the `os.lstat` result of each file below ``folder``. Skip a file that disappears meanwhile."""
+    for directory, _, names in os.walk(folder):
+        for name in names:
+            if status := stat_or_none(f"{directory}/{name}", follow_symlinks=False):
+                yield status
+
+
 def written_at(path: str, missing: float = 0.0) -> float:
     """Return the file's modification time without following a symbolic link, or ``missing`` if it cannot be read."""
-    try:
-        return os.lstat(path).st_mtime
-    except OSError:
-        return missing
+    status = stat_or_none(path, follow_symlinks=False)
+    return status.st_mtime if status else missing
 
 
 def size(path: str) -> int:
     """Return the file's size in bytes, or 0 if it is missing. Follows symlinks."""
-    try:
-        return os.path.getsize(path)
-    except OSError:
-        return 0
+    status = stat_or_none(path)
+    return status.st_size if status else 0
 
 
 def stamp(path: str) -> Stamp:
     """Return a value that changes when the file is written or replaced, or () if it is missing. Follows symlinks."""
-    try:
-        status = os.stat(path)
-    except OSError:
-        return ()
-    return status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
+    status = stat_or_none(path)
+    return (status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns) if status else ()
 
 
 def make_folder(path: str) -> None:

@@ -147,12 +147,8 @@ def _short_hash(text: str) -> str:
 
 def owned_private(directory: str) -> bool:
     """Return true if this is a directory, not a symbolic link, that only this user can access."""
-    try:
-        status = os.lstat(directory)
-    except OSError:
-        return False
-    # The file type is "directory", and the group and others have no permissions.
-    return (status.st_mode & 0o170077) == 0o040000 and status.st_uid == os.geteuid()
+    status = files.stat_or_none(directory, follow_symlinks=False)
+    return status is not None and (status.st_mode & 0o170077) == 0o040000 and status.st_uid == os.geteuid()
 
 
 # ---- the hub's socket ----

@@ -166,11 +166,8 @@ def put(git_dir: str, name: str, identity: str = "") -> None:
 
 
 def _has_inode_of(path: str, identity: _Identity) -> bool:
-    try:
-        there = os.stat(path)
-    except OSError:
-        return False
-    return (there.st_dev, there.st_ino) == (identity.device, identity.inode)
+    status = files.stat_or_none(path)
+    return status is not None and (status.st_dev, status.st_ino) == (identity.device, identity.inode)
 
 
 def _parsed_identity(raw: bytes) -> _Identity | None:

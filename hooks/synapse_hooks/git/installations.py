@@ -14,7 +14,7 @@ import shlex
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from synapse_git.base import hub_process
+from synapse_git.base import files, hub_process
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import checkout_ids
 
@@ -87,10 +87,8 @@ def with_own(known: Sequence[Installation], own: Installation, common_dir: str) 
 
 def _fit(installation: Installation) -> tuple[bool, bool]:
     """Rank an installation: first by whether this user owns its state directory, then by whether it can be run."""
-    try:
-        has_state = os.stat(installation.state).st_uid == os.geteuid()
-    except OSError:
-        has_state = False
+    status = files.stat_or_none(installation.state)
+    has_state = status is not None and status.st_uid == os.geteuid()
     return has_state, os.access(installation.python, os.X_OK) and os.access(installation.ask, os.R_OK)
 
 

@@ -340,6 +340,5 @@ def _confirm_unchanged(store: Store, root: str, git_dir: str) -> bool:
 
 
 def _changed_ns(path: str) -> int:
-    with suppress(OSError):
-        return os.lstat(path).st_ctime_ns
-    return 0
+    status = files.stat_or_none(path, follow_symlinks=False)
+    return status.st_ctime_ns if status else 0

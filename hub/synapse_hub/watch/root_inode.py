@@ -6,12 +6,10 @@ directory.
 
 from __future__ import annotations
 
-import os
+from synapse_git.base import files
 
 
 def inode(directory: str) -> int:
     """Return the directory's inode number, or 0 if it is missing."""
-    try:
-        return os.stat(directory).st_ino
-    except OSError:
-        return 0
+    status = files.stat_or_none(directory)
+    return status.st_ino if status else 0

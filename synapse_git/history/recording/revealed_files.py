@@ -6,10 +6,7 @@ the ignore rule reveals such files, but has not written them.
 
 from __future__ import annotations
 
-import os
-from contextlib import suppress
-
-from synapse_git.base import repo_paths
+from synapse_git.base import files, repo_paths
 from synapse_git.history.lines.writers import PERSON, Writer
 from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.recorder import Recorder
@@ -48,7 +45,5 @@ def _was_moved(directory: str, since: float) -> bool:
 
     A rename updates a directory's change time, but not its modification time.
     """
-    with suppress(OSError):
-        status = os.stat(directory)
-        return status.st_ctime >= since and status.st_ctime_ns != status.st_mtime_ns
-    return False
+    status = files.stat_or_none(directory)
+    return status is not None and status.st_ctime >= since and status.st_ctime_ns != status.st_mtime_ns

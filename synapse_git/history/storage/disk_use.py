@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import os
 import time
 from collections.abc import Iterable, Sequence
 from contextlib import closing, suppress
 from typing import NamedTuple
 
+from synapse_git.base import files
 from synapse_git.base.constants import HISTORY_MAX_TOTAL_BYTES
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.storage import upkeep
@@ -32,12 +32,7 @@ class _Copy(NamedTuple):
 
 def used_bytes(folder: str) -> int:
     """Return the disk use of a history: its database, its copies of files, and any damaged history kept there."""
-    total = 0
-    for directory, _, names in os.walk(folder):
-        for name in names:
-            with suppress(OSError):
-                total += os.lstat(f"{directory}/{name}").st_blocks * _STAT_BLOCK_BYTES
-    return total
+    return sum(status.st_blocks * _STAT_BLOCK_BYTES for status in files.statuses_below(folder))
 
 
 def shrink(folders: Sequence[str], now: float | None = None, max_bytes: int = HISTORY_MAX_TOTAL_BYTES) -> None:

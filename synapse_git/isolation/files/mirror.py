@@ -148,10 +148,8 @@ def make_parents(root: str, path: str) -> str:
 
 
 def is_directory(path: str) -> bool:
-    try:
-        return stat.S_ISDIR(os.lstat(path).st_mode)
-    except OSError:
-        return False
+    status = files.stat_or_none(path, follow_symlinks=False)
+    return status is not None and stat.S_ISDIR(status.st_mode)
 
 
 def remove(path: str) -> None:

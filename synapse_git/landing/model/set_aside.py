@@ -121,13 +121,7 @@ def remove_expired(common_dir: str) -> None:
 
 
 def size_bytes(common_dir: str) -> int:
-    total = 0
-    for entry in entries(common_dir):
-        for directory, _, names in os.walk(entry.place):
-            for name in names:
-                with suppress(OSError):
-                    total += os.lstat(f"{directory}/{name}").st_size
-    return total
+    return sum(status.st_size for entry in entries(common_dir) for status in files.statuses_below(entry.place))
 
 
 def _rename(source: str, target: str) -> None:

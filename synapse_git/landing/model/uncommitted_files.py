@@ -6,7 +6,7 @@ import os
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 
-from synapse_git.base import repo_paths
+from synapse_git.base import files, repo_paths
 from synapse_git.merging import worktree_changes
 from synapse_git.repo import git
 
@@ -62,7 +62,5 @@ def blocking(root: str, paths: Collection[str]) -> list[str]:
 
 
 def _mtime_ns(root: str, path: str) -> int:
-    try:
-        return os.lstat(f"{root}/{path}").st_mtime_ns
-    except OSError:
-        return 0
+    status = files.stat_or_none(f"{root}/{path}", follow_symlinks=False)
+    return status.st_mtime_ns if status else 0

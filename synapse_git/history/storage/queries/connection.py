@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from synapse_git.base import texts
+from synapse_git.base import files, texts
 from synapse_git.history.storage import damage, database, location
 from synapse_git.history.storage.database import HistoryError
 
@@ -63,10 +63,8 @@ class Connection:
 
     def is_detached(self) -> bool:
         """Return true if any process has deleted or set aside this database. The caller then needs a new `Store`."""
-        try:
-            return not os.path.samestat(self._file, os.stat(f"{self.folder}/{location.DATABASE}"))
-        except OSError:
-            return True
+        status = files.stat_or_none(f"{self.folder}/{location.DATABASE}")
+        return status is None or not os.path.samestat(self._file, status)
 
     @contextmanager
     def transaction(self) -> Iterator[None]:

@@ -11,6 +11,7 @@ import os
 import time
 from collections.abc import Iterable
 
+from synapse_git.base import files
 from synapse_git.history.attribution.file_writers import EDIT, Call
 from synapse_git.history.attribution.writing_steps import StepKind, WriteExtent, WritingStep
 from synapse_hub.guard.calls.intent import call_steps, script_text
@@ -65,8 +66,5 @@ def _writes(step: WritingStep, path: str) -> bool:
 
 
 def _was_written(path: str, since: float) -> bool:
-    try:
-        changed_at = os.stat(path).st_ctime
-    except OSError:
-        return False
-    return since < changed_at < time.time() - _QUIET_S
+    status = files.stat_or_none(path)
+    return status is not None and since < status.st_ctime < time.time() - _QUIET_S
