@@ -7,8 +7,8 @@ approval. So a context variable holds a "finder", a function that finds the call
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, suppress
 from contextvars import ContextVar
 from functools import partial
 from typing import ParamSpec, TypeVar
@@ -54,11 +54,9 @@ def by_id(call_id: str | None) -> Finder:
     return find
 
 
-@contextmanager
-def using_finder(finder: Finder) -> Iterator[None]:
+def using_finder(finder: Finder) -> AbstractContextManager[None]:
     """Make `of` use ``finder`` during the block."""
-    with context_values.using(_finder, finder):
-        yield
+    return context_values.using(_finder, finder)
 
 
 def with_current_call(function: Callable[P, T]) -> Callable[P, T]:

@@ -6,6 +6,7 @@ import errno
 import fcntl
 import os
 import stat
+import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -35,8 +36,8 @@ def read(path: str, most: int) -> bytes:
         os.close(descriptor)
 
 
-def read_or_empty(path: str, most: int) -> bytes:
-    """Return the first ``most`` bytes of the file at ``path``, or b'' if it is missing or cannot be read."""
+def read_or_empty(path: str, most: int = sys.maxsize) -> bytes:
+    """Return the file's content, up to ``most`` bytes, or b'' if it is missing or cannot be read."""
     try:
         return read(path, most)
     except OSError:

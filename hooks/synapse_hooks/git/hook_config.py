@@ -122,12 +122,8 @@ def _data_dir_of(included: str) -> str:
 
 
 def _all_included(path: str) -> list[str]:
-    try:
-        with open(path, "rb") as file:
-            blocks = _BLOCK.finditer(file.read())
-    except FileNotFoundError:
-        return []
-    return list(map(_file_of, blocks))
+    content, _ = _read(path)
+    return list(map(_file_of, _BLOCK.finditer(content)))
 
 
 def _file_of(block: re.Match[bytes]) -> str:

@@ -8,6 +8,7 @@ import socket
 
 import psutil
 
+from synapse_git.base import files
 from synapse_hub.hub_config import ANYWHERE, ListenAddress
 
 # These interfaces lead only to this machine's containers and virtual machines.
@@ -72,12 +73,8 @@ def _default_interface() -> str:
 
     macOS needs no lookup, since ``en0`` sorts first by its name.
     """
-    try:
-        with open("/proc/net/route", encoding="utf-8", errors="replace") as routes:
-            for route in routes:
-                name, destination, *_ = route.split()
-                if destination == "00000000":
-                    return name
-    except OSError:
-        pass
+    for route in files.read_or_empty("/proc/net/route").splitlines():
+        name, destination, *_ = route.decode("utf-8", "replace").split()
+        if destination == "00000000":
+            return name
     return ""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from contextlib import suppress
 from functools import cache
 from typing import Any, TypeVar
 
@@ -80,11 +81,9 @@ def _message(body: str, field: str) -> str:
 
 def _storable(data: Any, field: str) -> Any:
     """Check that ``data`` survives a round trip through JSON, and return it. Raises: Rejected."""
-    try:
+    with suppress(ValueError, OverflowError):
         if msgspec.json.decode(msgspec.json.encode(data)) == data:
             return data
-    except (ValueError, OverflowError):
-        pass
     raise Rejected("INVALID_REQUEST", f"{field} holds a number that is not finite or too large", "Send it as text")
 
 

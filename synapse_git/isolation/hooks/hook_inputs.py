@@ -130,14 +130,10 @@ class HookInputs:
         for folder in repo_paths.upwards(os.path.dirname(source)):
             if folder == beside_output:
                 break
-            if _has_manifest(f"{self._root}/{folder}"):
+            if any(map(package_managers.is_manifest, files.names_in(f"{self._root}/{folder}"))):
                 # The source is in a nested package. Some tools build that into the outer folder, as `dist/web`.
                 return os.path.basename(folder) in output.split("/")
         return True
-
-
-def _has_manifest(folder: str) -> bool:
-    return any(map(package_managers.is_manifest, files.names_in(folder)))
 
 
 def _is_code(path: str) -> bool:

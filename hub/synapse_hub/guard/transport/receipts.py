@@ -11,8 +11,8 @@ import logging
 import os
 import threading
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
+from contextlib import AbstractContextManager
 from contextvars import ContextVar
 
 from synapse_git.base import context_values, processes
@@ -102,11 +102,9 @@ def _exists(pid: int) -> bool:
 _current: ContextVar[Receipt | None] = ContextVar("receipt", default=None)
 
 
-@contextmanager
-def using(receipt: Receipt) -> Iterator[None]:
+def using(receipt: Receipt) -> AbstractContextManager[None]:
     """Make ``receipt`` the `current` one of this thread."""
-    with context_values.using(_current, receipt):
-        yield
+    return context_values.using(_current, receipt)
 
 
 def current() -> Receipt:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from enum import IntEnum
 from typing import NamedTuple
 
@@ -209,12 +210,10 @@ def _script_path(command: ShellCommand) -> str:
 
 def _read_script(command: ShellCommand, path: str) -> list[ShellCommand]:
     """Return the commands of the script at ``path``, or [] if it is not a shell script or cannot be read in full."""
-    try:
+    with suppress(OSError, ValueError, TooComplex):
         content = files.read(path, MAX_COMMAND_CHARACTERS)
         text = content.decode("utf-8", "replace")
         is_shell = command.program in (*SHELLS, "source", ".") or _SHELL_SCRIPT.match(text)
         if is_shell and len(content) < MAX_COMMAND_CHARACTERS:
             return parser.read(text, command.directory)
-    except (OSError, ValueError, TooComplex):
-        pass
     return []
