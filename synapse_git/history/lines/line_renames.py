@@ -64,24 +64,42 @@ def reads_as(group: Sequence[Line], texts: Sequence[bytes]) -> bool:
 def _separated_group(group: Sequence[Line], touch_up: TouchUp, is_separate: IsSeparate) -> Sequence[Line]:
     """Return the lines that replace ``group``, which is the result of ``touch_up``.
 
-    Earlier touch-ups are separated too.
+    Earlier touch-ups are separated too. Say Ana adds `f(a)`, Ben renames `a` to `b`, and Cy indents the line. The line
+    has only Cy's touch-up. Its ``earlier`` has an item for each line of its ``before``: the touch-up that this line
+    already had, or None. So Ben's touch-up is nested in Cy's. Here only the rename is separated:
+
+    >>> from synapse_git.history.lines.writers import Writer, names
+    >>> ana, ben, cy = (frozenset({Writer((name,))}) for name in ("ana", "ben", "cy"))
+    >>> rename = TouchUp(ben, before=(b"f(a)",), after=(b"f(b)",), earlier=(None,))
+    >>> indent = TouchUp(cy, before=(b"f(b)",), after=(b"  f(b)",), earlier=(rename,))
+    >>> group = [Line(b"  f(b)", ana, touch_up=indent)]
+    >>> lines = _separated_group(group, indent, lambda line, touch_up: touch_up == rename)
+    >>> [(line.text, names(line.added_by), names(line.removed_by)) for line in lines]
+    [(b'f(a)', ['ana'], ['ben']), (b'  f(b)', ['ben'], [])]
+    >>> names(lines[1].touch_up.by), lines[1].touch_up.earlier
+    (['cy'], (None,))
     """
     if touch_up.renames() and not is_separate(group[0], touch_up):
         # Ben indented Ana's `f(a)`, and Cy renamed `a` to `b`. If Cy's rename stays part of the line, Ben's change
         # cannot be separated either: the text before it has the old name.
         return group
     texts = _with_ending_of(group[-1].text, touch_up)
-    # Rebuild the lines as they were before this touch-up, each with the touch-up that it had then.
+    # Rebuild the lines as they were before this touch-up, each with the touch-up that it had then. In the example, that
+    # is Ana's `f(b)` with Ben's rename. Separating it gives `f(a)`, removed by Ben, and `f(b)`, added by Ben.
     earlier = [group[0]._replace(text=text, touch_up=old) for text, old in zip(texts, touch_up.earlier, strict=True)]
     earlier = separated(earlier, is_separate)
+    # No rebuilt line was marked as removed. So a removed line shows that an earlier touch-up has just been separated,
+    # and its remover is who made that touch-up: Ben. If there is no such line, only `touch_up` is left to separate.
     renamers = next((line.removed_by for line in earlier if line.removed_by), None)
     if renamers is None and not is_separate(group[0], touch_up):
         return group
     renamers = renamers or touch_up.by
+    # Keep Ana's `f(a)`, and drop Ben's `f(b)`. The text that the file has now takes its place as Ben's line.
     original_lines = [line._replace(removed_by=renamers) for line in earlier if line.added_by == group[0].added_by]
     renamed_lines = [Line(line.text, renamers) for line in group]
     if not overlap(touch_up.by, renamers):
-        # Ben renamed `a` in Ana's line, and Cy then indented it. The line is now Ben's, and keeps Cy's touch-up.
+        # Cy is not the renamer. The line is now Ben's, and keeps Cy's touch-up. Ben's rename has become a replacement,
+        # so clear it from `earlier`. Otherwise it would be on record twice.
         renamed_lines[0] = renamed_lines[0]._replace(touch_up=replace(touch_up, earlier=(None,) * len(touch_up.before)))
     return [*original_lines, *renamed_lines]
 
@@ -94,10 +112,20 @@ def _without_crossings(lines: Sequence[Line], crossed: set[tuple[Writers, Writer
     longer changes HEAD's line. So the crossing goes, and HEAD's line counts as removed by Ana.
 
     ``crossed`` has a pair for each separated line: who renamed something in it (Ben), and who had added it (Ana).
+
+    These are the lines of the example, when the rename has been separated::
+
+        f(a)      of HEAD        removed by Ben    becomes: removed by Ana
+        f(b)      added by Ben   removed by Ana    the crossing, which is dropped
+        f(a, 1)   added by Ana   removed by Ben
+        f(b, 1)   added by Ben
     """
     result: list[Line] = []
     for line in lines:
+        # The line is a crossing, and the line above it is HEAD's, since nobody has added that.
         repeats_head = line.is_crossing and bool(result) and not result[-1].added_by
+        # The crossing's adder is the renamer, Ben. Find whose lines his rename was separated from: Ana's. The crossing
+        # goes only if one of those writers is its remover. `overlap` is true if two sets may have a writer in common.
         editors = (editor for renamer, editor in crossed if overlap(line.added_by, renamer))
         if repeats_head and overlap(line.removed_by, NOBODY.union(*editors)):
             result[-1] = result[-1]._replace(removed_by=line.removed_by)

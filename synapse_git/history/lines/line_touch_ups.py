@@ -55,7 +55,9 @@ JudgeSwap = Callable[[Swap, bool], bool]
 class TouchUp(msgspec.Struct, frozen=True, omit_defaults=True):
     """A record that the writers ``by`` have turned the lines ``before`` into ``after``.
 
-    It is stored with the first line of ``after``.
+    It is stored with the first line of ``after``. A line stores only its latest touch-up, which contains the older
+    ones. Say Ben renames `a` to `b` in Ana's `f(a)`, and Cy then indents the line. The line has Cy's touch-up, whose
+    ``earlier`` is a tuple of Ben's. The ``earlier`` of Ben's is ``(None,)``.
 
     Attributes:
         earlier: for each line of ``before``, the touch-up that the line already had.
@@ -98,6 +100,8 @@ def names_in(text: bytes) -> set[bytes]:
 
 def touch_up_key(line: bytes) -> tuple[bytes, ...]:
     """Return the line's shape, which stays the same under every touch-up of a single line."""
+    # `canonical` ignores whitespace, commas and semicolons outside of strings, and the kind of quotes. So `f(a, 1)` and
+    # `g( b,1 );` have the same shape, and `f(a, 2)` has another.
     return canonical(_masked(line))
 
 
@@ -198,6 +202,8 @@ def with_names_of(new: Sequence[bytes], old: Sequence[bytes], is_rename: IsRenam
     [b'f(b)']
     """
     before, after = b" ".join(old), b" ".join(new)
+    # `unwrapped` ignores layout, and the parentheses and backslashes that a formatter adds when it wraps a line. It
+    # also ignores spaces within strings, so the contents of the strings are compared separately.
     if len(old) == len(new) or unwrapped(_masked(before)) != unwrapped(_masked(after)):
         return None
     if strings(_masked(before)) != strings(_masked(after)) or not _are_renames(_swaps(before, after), is_rename):

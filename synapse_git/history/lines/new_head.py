@@ -61,8 +61,10 @@ def rebase(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
     if split_lines != lines and (result := _rebase_by_writers(split_lines, head)) is not None:
         return result
 
-    # If the commit has moved a line, the old HEAD had that text too, so the line did not count as new above. Try once
-    # more without the lines that were removed since the old HEAD. This is a guess, so only an exact match is used.
+    # Say Ana moves HEAD's `load(path)` further down, and Ben renames `load` to `read` in her moved line. Only the move
+    # is committed. Both HEADs have one `load(path)`, so above it did not count as new, and Ben's rename was not split
+    # off. Try once more, with only the lines that nobody has changed as the known ones. `load(path)` is then new, the
+    # rename is split off, and Ana's changes alone give the new HEAD. This is a guess, so only an exact match is used.
     unchanged_texts = [line.text for line in lines if not line_owners.is_changed(line)]
     split_with_moves = _split_shared_lines(lines, head, unchanged_texts, layouts)
     if split_with_moves != lines and (result := _rebase_by_writers(split_with_moves, head)) is not None:
@@ -171,15 +173,23 @@ def _split_shared_lines(
         known_texts: the lines of ``head`` that do not count as new.
         layouts: the changes of layout that the commit has left out.
     """
+    # A fingerprint ignores whitespace, commas, semicolons and the kind of quotes. So Ana's `load(path)` is found even
+    # if the commit has it as `load( path );`.
     new_in_head = Counter(map(fingerprint, head)) - Counter(map(fingerprint, known_texts))
 
     def is_left_out(_: Line, touch_up: TouchUp) -> bool:
+        # `renames` lists the names that the touch-up has replaced. It is empty if Ben has only indented the line.
         if not touch_up.renames():
             return touch_up in layouts
+        # `with_earlier` yields this touch-up and the older ones of the same line. Say Ben renames `load` to `read`, Cy
+        # renames `read` to `fetch`, and the commit has `load(path)`. Only Ben's touch-up has that text, but Cy's was
+        # left out too.
         return any(_is_uncommitted_rename(step, new_in_head) for step in touch_up.with_earlier())
 
     # First turn the touch-ups that the commit left out into replacements. Then reorder the changes of each import
-    # statement, so that the committed names come first.
+    # statement, so that the committed names come first. Say Ana adds `b` to `from m import a`, Ben adds `c`, and the
+    # commit has `from m import a, c`. With `is_head`, that version becomes a line of HEAD, which Ana has replaced.
+    # Without it, the version would be an uncommitted line of Ben's.
     return import_owners.reorder_through(line_renames.separated(lines, is_left_out), head, is_head=True)
 
 
@@ -210,6 +220,7 @@ def _uncommitted_layout_changes(lines: Sequence[Line], head: Sequence[bytes]) ->
     # The key is who added the line, and who changed its layout.
     by_writers = defaultdict[tuple[Writers, Writers], list[TouchUp]](list)
     for line, touch_up in line_owners.touch_ups(lines):
+        # `indents`: the indentation of the first line has changed. `wraps`: the text now takes more lines.
         if touch_up.indents or touch_up.wraps:
             by_writers[line.added_by, touch_up.by].append(touch_up)
     if not by_writers:
@@ -220,12 +231,16 @@ def _uncommitted_layout_changes(lines: Sequence[Line], head: Sequence[bytes]) ->
 
     def is_clearly_left_out(touch_up: TouchUp) -> bool:
         before, after = _without_line_endings(touch_up.before), _without_line_endings(touch_up.after)
+        # Ben has indented Ana's `stop()`. The commit has left that out if HEAD has gained her unindented line (it is in
+        # `before`), and has not gained all of his lines (`after`). Her line must be "significant": it must have a
+        # letter or digit. A new blank line or lone `}` in HEAD could come from any change.
         return any(map(is_significant, before & new_in_head)) and not after <= new_in_head
 
     left_out: set[TouchUp] = set()
     for touch_ups in by_writers.values():
         # The diff may not report a committed line as new if the old HEAD has an equal line. So one clear case decides
-        # for all lines of the same two writers.
+        # for all lines of the same two writers. If Ben has indented Ana's `start()` and `stop()`, and only `stop()` is
+        # clear, then `start()` counts too, provided that the new HEAD has it unindented somewhere (`in_head`).
         if any(map(is_clearly_left_out, touch_ups)):
             left_out.update(touch_up for touch_up in touch_ups if _without_line_endings(touch_up.before) <= in_head)
     return left_out

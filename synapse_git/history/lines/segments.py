@@ -11,7 +11,11 @@ When Ben's write replaces an uncommitted line of Ana, there are three outcomes:
 recognizes one kind of change. `Segment.lines` and `Segment.undone` then give the result.
 
 A "foreign" line is an uncommitted line of somebody other than the writing agent. `FRESH` stands for the writer of the
-current write, until `line_owners.assign_fresh` replaces it. This module does no I/O.
+current write, until `line_owners.assign_fresh` replaces it.
+
+A `Line` whose ``added_by`` is empty is a line of HEAD. One with ``removed_by`` is no longer in the file. A line is
+"significant" if it has a letter or digit. Its "fingerprint" is its text without whitespace, commas, semicolons and the
+kind of quotes. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -92,6 +96,7 @@ class Segment:
     def take_over(self, index: int, source: Segment, at: int, writer: Writer) -> None:
         """Record that the new line at ``index`` is the old line ``source.old[at]``, and keeps that line's owners."""
         self.inherit(index, source.old[at].added_by)
+        # `corrects` names the agent whose work the user has corrected with this line. That mark moves with the line.
         self._corrections.added[index] = source.old[at].corrects
         self.note_touch_up(writer, [source.old[at]], [index])
         del source.leaving[at]
@@ -108,7 +113,8 @@ class Segment:
         if [text.rstrip(b",\r\n") for text in before] == [text.rstrip(b",\r\n") for text in after]:
             self._touch_ups.update(zip(indexes, (line.touch_up for line in old), strict=True))
             return
-        # The write reverses the previous touch-up. Restore the touch-ups that the lines had before.
+        # The write reverses the previous touch-up, as when Ben has indented Ana's line and now unindents it. `earlier`
+        # has the touch-up that each line had before that one, or None. Restore those.
         if (last := old[0].touch_up) and (last.before, last.after) == (after, before):
             self._touch_ups.update(zip(indexes, last.earlier, strict=True))
             return
@@ -130,6 +136,7 @@ class Segment:
         if not self.foreign(writer) or all(self.old[index].added_by for index in leaving):
             return
         old_texts, new_texts = (self.old[at].text for at in leaving), (self.new[at] for at in arriving)
+        # `canonical` is equal for two lines that differ only in layout outside of strings.
         if [*map(line_matching.canonical, old_texts)] != [*map(line_matching.canonical, new_texts)]:
             return
         for at_old, at_new in zip(leaving, arriving, strict=True):
@@ -143,6 +150,7 @@ class Segment:
         leaving, arriving = list(self.leaving), list(self.arriving)
         old_texts, new_texts = [self.old[at].text for at in leaving], [self.new[at] for at in arriving]
         for at_old, at_new in line_matching.equal_pairs([*map(fingerprint, old_texts)], [*map(fingerprint, new_texts)]):
+            # `print("a b")` and `print("ab")` have the same fingerprint, so compare the contents of their strings too.
             if line_matching.strings(old_texts[at_old]) == line_matching.strings(new_texts[at_new]):
                 yield leaving[at_old], arriving[at_new]
 
@@ -444,6 +452,8 @@ class Segment:
         line = self.old[index]
         if line.removed_by:
             return self._still_removed(index, writer)
+        # `candidates` has the names of all who may be a writer. If Ben edits Ana's `limit = 30`, her line stays on
+        # record. If Ana edits it herself, it is dropped.
         built_on = index in self._edited and any(owner.candidates != writer.candidates for owner in line.added_by)
         if line.added_by and not built_on:
             return None
@@ -502,14 +512,17 @@ def _before_layout_by(line: Line, writer: Writer) -> Line:
     If Ben indents Ana's line and later replaces it, that counts as one replacement of the text that Ana wrote.
     """
     touch_up = line.touch_up
+    # `committed` means that Ben's other changes are committed, so his touch-up can no longer be undone.
     if not touch_up or touch_up.committed or not line_order.overlap(touch_up.by, frozenset({writer})):
         return line
+    # Go back only over a touch-up of this one line that replaced no name (`swaps`). A rename, a wrap or a join stays.
     if touch_up.after != (line.text,) or len(touch_up.before) > 1 or touch_up.swaps():
         return line
     return _before_layout_by(line._replace(text=touch_up.before[0], touch_up=touch_up.earlier[0]), writer)
 
 
 def _revived(line: Line) -> Line:
+    """Return a removed line as it is when a write brings it back. An uncommitted line keeps its adder."""
     if line.added_by:
         return line._replace(removed_by=NOBODY, is_only_deleted=False)
     return Line(line.text, touch_up=line.touch_up)

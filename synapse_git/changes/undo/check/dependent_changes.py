@@ -46,8 +46,10 @@ class DependencyFinder:
         self._choice = choice
         self._draft = draft
         self._versions = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
+        # `choice.turns` is None if all of a writer's changes are undone, as in `undo claude-1`.
         self._began = choice.turns.start if choice.turns else _first_change(draft)
         self._changed_since = ChangedFiles(work, self._versions, self._began)
+        # True if HEAD may have some of the undone changes, as in `undo 3 --committed`.
         self._is_committed = any(step.is_committed for step in draft.steps.values())
         self._involved = {*draft.steps, *draft.cuts}
 
@@ -80,7 +82,8 @@ class DependencyFinder:
             if dependency.path not in dependent_paths
         ]
         for dependency in dependencies:
-            # `DOUBTS` are the reasons of the dependencies that are only suspected.
+            # `DOUBTS` are the reasons of the dependencies that are only suspected, such as Ben's use of a name that
+            # Ana's undone change defines. A request with `ignores_names` accepts those.
             if dependency.reason not in DOUBTS or not self._choice.request.ignores_names:
                 conflicts.append(self._conflict(dependency, by_path[dependency.path]))
         return conflicts
@@ -98,12 +101,16 @@ class DependencyFinder:
         can depend on the undone changes, so no check is needed.
         """
         draft = self._draft
-        # It is no rewind if only some changes were chosen, or if a file gets a version that it never had.
+        # It is no rewind if only some changes were chosen (`is_narrowed`), or if a file gets a version that it never
+        # had. `draft.earlier` has the other files, each with the period in which it had the version that it goes back
+        # to.
         if draft.is_narrowed or not self._involved <= draft.earlier.keys():
             return False
         if not draft.earlier:
             return True
         first_change_at = _first_change(draft)
+        # Say Ana edits a.py at 10:00, Ben edits b.py at 10:05, and Ana edits b.py at 10:10. Her undo gives b.py its
+        # version of 10:05, which never existed together with the earlier a.py.
         if any(span.start > first_change_at for span in draft.earlier.values()):
             return False
         if self._is_committed:
@@ -115,6 +122,7 @@ class DependencyFinder:
     def _had_same_content_at(self, file: FileWork, moment: float) -> bool:
         """Return true if the file had its current content at the Unix time ``moment``."""
         copy = file.state.copy
+        # `copy.at` is the time since which the file has had its current content.
         if copy.at <= moment:
             return True
         # The file was written since. But an undo of later turns may have brought the old content back.
@@ -122,6 +130,7 @@ class DependencyFinder:
         for stored in self._work.store.entries_of(self._work.worktree, file.path):
             if stored.entry.at < moment:
                 break
+            # Entries come newest first. `before` is None if the file equalled HEAD's version.
             copy_then = stored.entry.before
         return copy_then is not None and (copy_then.mode, copy_then.blob) == (copy.mode, copy.blob)
 
@@ -141,6 +150,9 @@ class DependencyFinder:
             if has_unchosen_changes:
                 lines = hunks.only_at([], lines, strip)
             selection = KeptLines(lines, [not line.removed_by for line in lines])
+            # The result is the file as it is now, so it is a version that the file has really had (`is_earlier`). If
+            # the file is unchanged since the undone changes began, its added lines are older than those changes, and
+            # `may_depend` is false.
             yield Cut(
                 file_cuts.paths_of(file),
                 selection,
@@ -173,10 +185,11 @@ class DependencyFinder:
         """Describe a dependency for the report, with its builders and the text of the dependent lines."""
         if dependency.reason == "unverified":
             return KeptChange(dependency.path, "unverified", detail=dependency.detail)
-        # Reverse the relabelling by `hunks.only_at`.
+        # `dependency.kept` are the writers whose changes stay, such as Ben, who added the call. Reverse the relabelling
+        # by `hunks.only_at`.
         builders = frozenset(map(hunks.real_writer, dependency.kept))
-        # The whole of a new file is one change, so a dependency in it is reported at line 1. The first line that a
-        # builder added is more useful.
+        # `paths.base` is '' for a new file. The whole of such a file is one change, so a dependency in it is reported
+        # at line 1. The first line that a builder added is more useful.
         if dependency.line == 1 and not cut.paths.base:
             dependency = dependency._replace(line=_first_line_by(cut, dependency.kept))
         texts = _texts_at(cut, dependency.line)
@@ -190,6 +203,7 @@ class DependencyFinder:
         else:
             conflict = KeptChange(dependency.path, "built_on", names_of(builders), dependency.line, dependency.detail)
         lines = [text.decode(errors="replace") for text in texts]
+        # "unparsed" means that the changes are merely adjacent, in a file for which there is no parser.
         return msgspec.structs.replace(conflict, lines=lines, neighbour=dependency.reason == "unparsed")
 
     def _writer_of(self, turns: ChosenTurns, path: str, text: bytes) -> Writers:
@@ -215,6 +229,7 @@ class DependencyFinder:
 
 def _first_change(draft: Draft) -> float:
     """Return a Unix time that is no later than the first undone change."""
+    # `span.end` is when a file's earlier version was replaced. `state.since` is when a file began to differ from HEAD.
     times = [span.end for span in draft.earlier.values()]
     for path, step in draft.steps.items():
         if step.state and path not in draft.earlier:

@@ -49,6 +49,7 @@ def draft(work: Work, versions: FileVersions, decisions: Sequence[Decision]) -> 
         if cut:
             cuts[part.path] = cut
         if step:
+            # `paths.whole` is the file's name now, and `step.path` its name after the undo.
             routes.append(_Route(part.paths.whole, "" if step.deletes else step.path, step, span))
     present = {}
     for route in routes:
@@ -82,12 +83,14 @@ def _step_at(work: Work, path: str, route: _Route, leaving: _Route | None) -> Un
     """
     step = route.step
     if step.path != path:
+        # The undo moves b.py back to a.py, and no other file gets the name b.py. So b.py is deleted.
         step = UndoStep(path, work.store.file(work.worktree, path), MISSING, raw=True, is_committed=step.is_committed)
     is_other_file = route.source not in ("", path) or (leaving is not None and leaving is not route)
     if step.raw and is_other_file:
         # The undo moves b.py back to a.py. The lines are those of b.py, and say nothing about what is staged at a.py.
         step = step._replace(lines=None)
     if leaving and leaving.destination not in ("", path):
+        # The step for b.py notes that its content goes to a.py. If writing a.py fails, a deleted b.py is put back.
         step = step._replace(moves_to=leaving.destination)
     return step
 

@@ -70,15 +70,21 @@ def involves_git(entry: Entry) -> bool:
 
 def owners_before(work: Work, entry: Entry, file: FileWork | None) -> Owned | None:
     """Return who owned each line of the version that ``entry`` replaced, or None if the entry does not record that."""
+    # `before` is None if that version was HEAD's. `ownership` may be None if all its changes were by the entry's
+    # writer.
     if entry.ownership is None or entry.before is None:
         return None
     content = in_gits_form(work.store.blobs.get(entry.before.blob) or b"", file)
+    # The stored owners lack the text of the file's lines. `lines` is None if the content does not fit them, as when the
+    # copy is gone.
     owned = entry.ownership.with_text(line_matching.split(content))
     return None if owned.lines is None else owned
 
 
 def in_gits_form(content: bytes, file: FileWork | None) -> bytes:
     """Convert CRLF line endings to LF, if Git stores ``file`` differently from the working copy."""
+    # `state.stored` is the id of the content as Git would store it, and is '' if that equals the content on disk. It is
+    # set for a CRLF file under `core.autocrlf`, whose line owners refer to lines that end in LF.
     return content.replace(b"\r\n", b"\n") if file and file.state.stored else content
 
 
@@ -89,33 +95,39 @@ def outdated_version(work: Work, file: FileWork, earlier_path: str, strip: Owner
     Ana's lines. The result marks those lines, so that Ben's undo can leave them out.
 
     Return None if no other writer was undone since, or if the file still has a later change by somebody else.
+
+    ``earlier_path`` is the name that the file has after the undo. If Ben ran `mv a.py b.py`, it is a.py, and
+    ``file.path`` is b.py. Without a rename, the two are equal.
     """
     entries: list[Stored] = []
     for path in {file.path, earlier_path}:
         entries += _since_clean(work, path)
     first = None
-    undone = later_writers = NOBODY
+    undone_writers = later_writers = NOBODY
     for stored in sorted(entries, key=lambda stored: stored.id):
         entry = stored.entry
         if first is None:
             if entry.kind is not EntryKind.UNDO and _is_chosen(entry, strip):
                 first = stored
         elif entry.undone_turns:
-            # Only some turns (prompts) of an agent were undone. The line owners name the agent, but not the turn.
+            # This entry is an undo of only some turns (prompts) of Ana, such as her last one. The line owners name the
+            # agent, but not the turn, so they cannot tell which of her lines to leave out.
             return None
         elif entry.undone:
-            # `entry.undone` is the file's state before an undo. Those who had changes then, and have none now, were
-            # undone.
-            undone |= entry.undone.ownership.owners - file.owned.writers
+            # This entry is any other undo: `entry.undone` is set only for an undo, and has the file's state before it.
+            # Ana and Ben had changes then, and only Ben has any now (`file.owned.writers`). So Ana was undone.
+            undone_writers |= entry.undone.ownership.owners - file.owned.writers
         else:
             later_writers |= {entry.writer}
-    if first is None or first.path != earlier_path or not undone or strip(later_writers) - undone:
+    # `first` is Ben's first change. It must be recorded under `earlier_path`, or else it replaced a version of another
+    # path. Whoever else has written the file after it must be among the undone writers.
+    if first is None or first.path != earlier_path or not undone_writers or strip(later_writers) - undone_writers:
         return None
     before = owners_before(work, first.entry, file)
     # The line owners from then and from now must refer to the same version in HEAD.
     if before is None or before.lines is None or _head_content(before.lines) != _head_content(file.owned.lines or ()):
         return None
-    return Outdated(before.lines, undone)
+    return Outdated(before.lines, undone_writers)
 
 
 def _leading_to_now(work: Work, path: str, file: FileWork | None) -> Iterator[Entry]:
@@ -123,25 +135,33 @@ def _leading_to_now(work: Work, path: str, file: FileWork | None) -> Iterator[En
 
     After "Ana's edit, Ben's edit, undo of Ben's edit", that is only Ana's edit.
     """
-    content = _identity(file.state.copy) if file else None
-    at_head = file.state.base if file else None
+    # Walk back from the current version. `version_id` identifies the version whose origin is searched next.
+    version_id = _identity(file.state.copy) if file else None
+    # `state.base` is HEAD's version of the file now, and `entry.at_head` is HEAD's version at the time of an entry.
+    # Both are "MODE BLOB", or '' if HEAD has no such file.
+    head_version = file.state.base if file else None
     for stored in islice(work.store.entries_of(work.worktree, path), _MAX_ENTRIES):
         entry = stored.entry
-        # The file equals HEAD's version. Only the newest entry can explain how it got there.
-        if content is None:
+        # The file equals HEAD's version, so there is no state to start from. Only the newest entry can explain how it
+        # got there. `clean` is true if that entry left the file equal to HEAD's version, as `git restore a.py` does.
+        # Otherwise something else did, such as a commit, and there is no chain.
+        if version_id is None:
             if not entry.clean:
                 return
-            content, at_head = _identity(entry.after), entry.at_head
-        # Stop at a change that was made on top of another version in HEAD. Old entries have None for `at_head`.
-        if entry.at_head not in (None, at_head):
+            version_id, head_version = _identity(entry.after), entry.at_head
+        # Stop at a change that was made on top of another version in HEAD, as before a commit of this file. Old entries
+        # have None for `at_head`.
+        if entry.at_head not in (None, head_version):
             return
-        if entry.kind in REPEATING or _identity(entry.after) != content:
+        # In the example, skip the undo, which only repeats Ana's version. Skip Ben's edit too, whose result is not the
+        # version that is searched.
+        if entry.kind in REPEATING or _identity(entry.after) != version_id:
             continue
         yield entry
         # This change started from HEAD's version, so the chain is complete.
         if entry.before is None:
             return
-        content = _identity(entry.before)
+        version_id = _identity(entry.before)
 
 
 def _since_clean(work: Work, path: str) -> Iterator[Stored]:
@@ -157,6 +177,7 @@ def _is_chosen(entry: Entry, strip: OwnerFilter) -> bool:
 
 
 def _identity(copy: Copy) -> str:
+    """Return the id of this version's content, or "missing" if there was no file."""
     return copy.blob if copy.mode else "missing"
 
 

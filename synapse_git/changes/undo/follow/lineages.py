@@ -79,6 +79,8 @@ class Lineage(NamedTuple):
         lasting: list[Rename] = []
         reversed_by_call: dict[str, Rename] = {}
         for rename in self.renames:
+            # `call` is the id of the tool call. For an undo it is "undo-ID", and for the redo of that undo it is
+            # "redo-ID".
             call = rename.stored.entry.call if rename.stored else ""
             if rename.stays_in_head:
                 lasting.clear()
@@ -208,10 +210,13 @@ class Lineages:
         # Git's log shows no usable rename. The rename may be uncommitted, or squashed into the commit that added the
         # file. So look for a new file with similar content.
         created = {}
+        # `files` has the earlier and the current version of each file that has changed since the turns began.
         for then, now, _ in self._changed_since.files:
             if not then.mode and now.path not in self._chosen_paths:
                 created[now.path] = now
         texts = self._texts(version)
+        # With `may_grow=False`, the common lines must make up at least half of the longer file. So a large new file is
+        # not taken for a small old one whose lines it happens to contain.
         similar = same_file.matches(path, texts, created, lambda other: self._texts(created[other]), may_grow=False)
         return similar[0] if similar else ""
 
@@ -338,6 +343,7 @@ class Lineages:
         deletion, old = change.stored, change.before
         if deletion is None or change.after.mode or not old.mode:
             return None
+        # If HEAD's version of the old path has changed since one of these changes, they may have been committed.
         is_committed = not all(self.has_same_head(step.stored) for step in (*earlier, change) if step.stored)
         # The turn edited a.py and ran `mv a.py b.py`, and HEAD now has a changed a.py. The rename is neither fully
         # committed nor fully uncommitted, so it is not followed.
@@ -387,8 +393,11 @@ class Lineages:
         With ``spans_calls``, the entries need not be from the same tool call or moment.
         """
         is_taken = self._deletion_by_creation.get(creation.id, deletion.id) != deletion.id
+        # Both halves must be by the same agents. `writer.agents` is empty for the user.
         if is_taken or creation.entry.writer.agents != deletion.entry.writer.agents:
             return False
+        # `call` is the id of the tool call that made a change: an agent's `mv a.py b.py` gives both entries the same
+        # one. It is '' outside a call, as when the user renames the file in an editor. Then the times must be close.
         if deletion.entry.call or creation.entry.call:
             is_same_moment = creation.entry.call == deletion.entry.call
         else:
@@ -401,6 +410,9 @@ class Lineages:
         """Return true if the rename that ends in ``creation`` is committed, and the undo leaves commits alone."""
         if self._through_commits:
             return False
+        # HEAD may have had the new path all along. Say b.py is committed, and the turn runs `rm b.py` and later
+        # `mv a.py b.py`. The creation then has a `before`, since the path already differed from HEAD. If HEAD's b.py is
+        # still the same, the rename is not committed.
         return self._is_in_head(creation.path) and not (creation.entry.before and self.has_same_head(creation))
 
     def _is_in_head(self, path: str) -> bool:
@@ -459,6 +471,7 @@ def _distance(creation: Stored, deletion: Stored) -> tuple[bool, int]:
 
 
 def _is_first_edit(entry: Entry) -> bool:
+    """Return true if the path was as in HEAD before the entry, and then has a file that Git does not ignore."""
     return entry.is_from_head and bool(entry.after.mode) and not entry.ignored
 
 

@@ -73,6 +73,7 @@ def without_stashing(versions: FileVersions, changes: Sequence[FileStep]) -> lis
     result: list[FileStep] = []
     stash_at = None
     for change in changes:
+        # `moved` is "stash" if the file's changes went into the stash, and "pop" if they came back.
         if change.moved == "pop" and stash_at is not None:
             stash = result[stash_at]
             del result[stash_at:]
@@ -106,12 +107,14 @@ def without_repeated_deletions(changes: Sequence[FileStep]) -> list[FileStep]:
 def _may_be_reset(entry: Entry) -> bool:
     """Return true if the entry may have been caused by a reset, rather than by an undo or an agent's own edit."""
     is_agents_edit = bool(entry.writer.agents) and entry.author.how != "git"
+    # `is_from_head`: the path was as in HEAD before this entry. That is so once the deletion has been committed.
     return entry.is_from_head and entry.kind is not EntryKind.UNDO and not is_agents_edit
 
 
 def _continued(pop: Stored, stash: FileStep) -> Stored:
     """Return ``pop``, altered to describe one change from the version before ``stash`` to the version after the pop."""
     before = stash.stored.entry.before if stash.stored else None
+    # "head" marks a change that Git made along with HEAD, as in `git stash`, `git pull`, `git stash pop`.
     return pop._replace(entry=replace(pop.entry, before=before, moved="head"))
 
 

@@ -7,6 +7,8 @@ again, with each turn as a separate writer.
 A replay also has three placeholder writers. `UNDO` stands for an earlier undo, and `PUT_ASIDE` for an undo and its
 redo. `LATER` stands for a change that came with other commits, as in a pull, or that has no history entry. ``strip``
 removes the chosen turns from a set of writers.
+
+A version whose ``mode`` is 0 stands for a missing file. A change whose ``stored`` is None has no history entry.
 """
 
 from __future__ import annotations
@@ -79,7 +81,8 @@ class TurnFile:
         self._state = work.store.file(work.worktree, self._path)
         self._now = self._present_version()
         self._uncommitted = Uncommitted(work, versions, turns, lineage)
-        # True if HEAD may have some of the turns' changes, and those must stay.
+        # True if HEAD may have some of the turns' changes, and those must stay. `head_has_moved` means that HEAD's
+        # version of this file has changed since the turns first wrote it, as by a commit or a pull.
         self._keeps_committed = self._uncommitted.head_has_moved and not may_be_committed
 
     @property
@@ -97,6 +100,7 @@ class TurnFile:
         part = FilePart(self._path, paths, is_filtered=self._is_filtered)
         if self._is_inherited():
             return replace(part, left=[KeptChange(self._path, "inherited")])
+        # A part without `changes` has nothing to undo. Files that Git ignores are left to `decide.ignored_files`.
         if (self._state and self._state.ignored) or self._was_just_undone():
             return part
         part = replace(
@@ -109,6 +113,8 @@ class TurnFile:
         if self._may_be_committed and any(map(self._work.is_hidden, self._lineage.paths)):
             return replace(part, obstacles=[KeptChange(self._path, "failed", detail=_HIDDEN)])
         part = replace(part, later_renamers=self._later_renamers(), lookalikes=self._lookalikes())
+        # Say the turn adds `import os`, commits the file, and then adds `os.remove(path)`. The lineage has both
+        # changes, and `Uncommitted.changes` has only the second.
         changes = self._uncommitted.changes() if self._keeps_committed else self._lineage.changes
         if not changes:
             return part
@@ -126,6 +132,7 @@ class TurnFile:
     def _with_versions(self, part: FilePart, changes: Sequence[FileStep]) -> FilePart:
         """Add to ``part`` the version before ``changes``, the writes since, and the replayed lines with owners."""
         request, head = self._choice.request, self._uncommitted.head
+        # `load` returns None if the content was not kept, as for a very large file or a submodule.
         first, now = self._versions.load(changes[0].before), self._versions.load(self._now)
         if first is None or now is None:
             if self._may_be_committed:
@@ -135,6 +142,7 @@ class TurnFile:
         # Only the user may have their own corrections undone too. `request.actor` is set if an agent asks.
         amended = writes.of(first, changes, with_corrections=request.with_corrections and not request.actor)
         has_writes = any(write.writer in self._turns.writers for write in amended.writes)
+        # `paths.result` is the file's name after the undo. If it is another name, a rename is still to be undone.
         if not has_writes and part.paths.result == self._path:
             # The turns' changes were already undone or discarded.
             return part
@@ -156,8 +164,10 @@ class TurnFile:
 
     def _with_owners(self, part: FilePart, timeline: Timeline) -> FilePart:
         """Add to ``part`` who else still has changes in the file, and who owns each line."""
+        # `undone_since` has the agent's other turns that were undone after the chosen turns began, and not restored.
         strip, undone = self._turns.strip, self._turns.undone_since
         others = strip(frozenset(write.writer for write in timeline.writes))
+        # There are no lines if the file is filtered, or if one of its versions is not text or was not kept.
         if part.lines is None:
             return replace(part, others=others)
         # Say an earlier turn added lines, a later turn deleted them, and the earlier turn was then undone. That undo
@@ -177,6 +187,8 @@ class TurnFile:
             is_all = self._uncommitted.is_all(lines, uncommitted)
             part, lines = replace(part, left=self._committed_rest(is_all_uncommitted=is_all)), uncommitted
         elif others and timeline.first.mode and self._work.records_modes:
+            # The turn ran `chmod +x`, and Ben has edited the file since. The mode goes back to the earlier one, unless
+            # somebody else has set it too. `records_modes` is false if core.fileMode is off.
             part = replace(part, mode=_others_mode(timeline.first, timeline.writes, others))
         if self._lineage.is_replaced:
             # The file was deleted, and `mv b.py a.py` has put another file at its path. Those lines are not this
@@ -229,6 +241,9 @@ class TurnFile:
         """
         earlier = list(takewhile(lambda write: write.writer not in self._turns.writers, timeline.writes))
         later = self._turns.strip(frozenset(write.writer for write in timeline.writes[len(earlier) :]))
+        # `write.undoes` has the turns that a write took out, if it is an undo. Say turn 1 adds `import os`, turn 2
+        # edits the file, and turn 1 is undone. The version before turn 2 still has `import os`, which must not come
+        # back.
         undone = NOBODY.union(*(write.undoes for write in timeline.writes))
         if self._keeps_committed or not undone or later - undone - {UNDO}:
             return None
@@ -252,6 +267,7 @@ class TurnFile:
 
         A filtered file has no line owners from which those writers could be worked out after the undo.
         """
+        # An entry's `owners` are the writers who had uncommitted changes in the file before it.
         owners = self._chosen_entries[0].owners
         if self._is_filtered and not self._may_be_committed and len(names_of(owners)) > 1:
             return Owned(None, owners)
@@ -261,6 +277,7 @@ class TurnFile:
 
     def _present_version(self) -> VersionRef:
         if self._lineage.is_replaced:
+            # The file was deleted, and what is at its path now is another file. So this one counts as missing.
             return VersionRef(self._path)
         if self._is_filtered and self._state is None:
             # Git's version lacks what the filter strips. Prefer the history's last copy, if the file still matches it.
@@ -276,6 +293,7 @@ class TurnFile:
         If the turns renamed a.py to b.py, that is a.py. If Ben has since renamed b.py to c.py, it is c.py.
         """
         path = self._path
+        # `lasting_renames` is oldest first. It omits a rename that was reversed, and those that stay committed.
         for rename in reversed(self._lineage.lasting_renames):
             if not self._turns.includes(rename.stored):
                 break
@@ -296,7 +314,8 @@ class TurnFile:
         if self._uncommitted.head.mode or UNDO not in others:
             return False
         for stored in self._work.store.entries_of(self._work.worktree, self._path):
-            # Entries come newest first. Stop at the one that created the file.
+            # Entries come newest first. Stop at the one that created the file. Before it, the file either was as in
+            # HEAD, which has no such file (`is_from_head`), or was recorded as missing.
             if stored.entry.is_from_head or (stored.entry.before and not stored.entry.before.mode):
                 return stored.entry.after.size > 0
         return False
@@ -305,6 +324,9 @@ class TurnFile:
 
     def _is_inherited(self) -> bool:
         """Return true if the file has changes that the agent took over from an ended session, and may not undo here."""
+        # Say an earlier session named claude-1 made these turns (`turns.is_inherited`), and today's claude-1 has taken
+        # its changes over (`owner.inherited`). `takes_inherited` is true if the user runs the undo, or if the agent
+        # names the paths.
         if self._choice.takes_inherited or not self._turns.is_inherited or self._state is None:
             return False
         return any(owner.inherited for owner in self._state.ownership.owners)
@@ -336,6 +358,8 @@ class TurnFile:
         if self._keeps_committed and any(stored.entry.kind is EntryKind.UNDO for stored in self._lineage.entries):
             # The lines are committed, and the undo of a later commit has brought them back.
             return None
+        # If the turns replaced `limit = 30` with `limit = 25`, `shows_in` is true if the file has gained the second
+        # line, or has lost the first.
         if self._uncommitted.shows_in(self._now, since=self._lineage.changes[0].before):
             return KeptChange(self._path, "written_again")
         return None
@@ -391,11 +415,15 @@ def _others_mode(first: Blob, writes: Sequence[Write], others: Writers) -> int:
 
 def _is_guessed(entry: Entry) -> bool:
     """Return true if the change is attributed to the agent only because of its timing."""
+    # `is_probable`: the file changed during a command that did not name it, or during a background job, and the change
+    # still counts as the agent's.
     return entry.author.is_probable and entry.kind is not EntryKind.RECOVERY
 
 
 def _only_discards(entry: Entry) -> bool:
     """Return true if the change only deleted the file or reset it to HEAD's version."""
-    # If HEAD's version changed too (`rebased`), the file may equal HEAD because new content was committed.
+    # As after `git restore a.py`, the file equals HEAD's version after the entry (`clean`), and did not before it
+    # (`is_from_head`). If HEAD's version changed too (`rebased`), the file may equal HEAD because new content was
+    # committed.
     is_reset = entry.clean and not entry.is_from_head and not entry.rebased
     return is_reset or not entry.after.mode

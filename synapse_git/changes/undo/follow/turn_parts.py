@@ -76,6 +76,7 @@ def _may_be_committed(work: Work, follower: Lineages, lineage: Lineage) -> bool:
     # The file has no uncommitted changes, or it has a rename that the history did not record.
     if work.file(lineage.paths[-1]) is None or any(rename.stored is None for rename in lineage.renames):
         return True
+    # `has_same_head` is false if HEAD's version of the path has changed since the entry, as by a commit of the file.
     return not all(stored.worktree == work.worktree and follower.has_same_head(stored) for stored in lineage.entries)
 
 

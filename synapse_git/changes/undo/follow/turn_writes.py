@@ -3,6 +3,9 @@
 A "replay" applies the changes again to learn who wrote each line. In it, each "turn" (an agent's work on one prompt) is
 a separate writer. `LATER` is the writer of whatever came with other commits, as in a pull. `PUT_ASIDE` is the writer of
 an undo and of the recovery that reversed it.
+
+A change's ``stored`` is its history entry, or None if it only fills a gap between two entries. A write's ``result`` is
+the file after it, or None if that content was not kept.
 """
 
 from __future__ import annotations
@@ -68,7 +71,10 @@ class TurnWrites(NamedTuple):
         is_from_commits = stored is None or _came_with_head(stored.entry)
         if self.may_be_committed and is_from_commits:
             return Write(LATER, result)
+        # An undo of only some changes has recorded the positions of its hunks. Among repeated lines, a diff could only
+        # guess them.
         places = stored.entry.places if stored else ()
+        # If the change is an earlier undo, `undoes` has the turns of this agent that it took out.
         writer, undoes = self.turns.writer_of(stored), self.turns.undone_by(stored)
         if self.may_be_committed and undoes and undoes <= self.turns.writers:
             # This is an earlier undo of the same turns, which may have taken out only their uncommitted changes. The
@@ -96,11 +102,13 @@ class TurnWrites(NamedTuple):
             entry = change.stored.entry
             if entry.kind is not EntryKind.EDIT:
                 return entry.kind is EntryKind.HOOK
-            # An agent is known to have made this edit itself.
+            # An agent is known to have made this edit itself. `agents` is empty for the user, and `is_guess` is true
+            # for a writer that is known only from the time of the change.
             if entry.writer.agents and not entry.writer.is_guess:
                 return False
         # When the user commits, a hook's write looks like a save in the editor. So it counts as a hook's only if its
-        # result was committed, and it changed nothing but layout.
+        # result was committed, and it changed nothing but layout. The next entry shows what HEAD had by then. If there
+        # is no such entry, use HEAD's current version.
         committed = self.in_head
         if following and following.stored:
             committed = self.versions.at_head(following.stored)

@@ -4,6 +4,9 @@ A "writer" is an agent or the user. The history already records who added or rem
 changes need not be replayed. The function ``strip`` removes the undone writer from a set of owners. Start at `find`.
 
 `Owned.whole` has the owners of any change that the lines do not describe, such as a rename or a new mode.
+
+A part's ``paths`` are the file's names before all changes (``base``), after the undo (``result``), and now. To undo
+`mv a.py b.py`, they are a.py, a.py and b.py. A name is '' if the file does not exist then.
 """
 
 from __future__ import annotations
@@ -77,10 +80,14 @@ def _begin_part(choice: Choice, file: FileWork) -> FilePart:
     # The owners that the request names, but whose changes stay all the same.
     spared = list(filter(choice.request.selects, staying))
     left = []
+    # A change is unconfirmed while its tool call is still open, since that call may not have run. It is `inherited` if
+    # the agent has taken it over, by `adopt` or by resetting an ended session's commit.
     if any(map(choice.request.is_unconfirmed, spared)):
         left.append(KeptChange(file.path, "unconfirmed"))
     elif any(owner.inherited for owner in spared):
         left.append(KeptChange(file.path, "inherited"))
+    # `is_probable`: the change counts as the agent's only by its timing, as during a command that did not name the
+    # file.
     is_guessed = any(owner.is_probable for owner in file.owned.writers - staying)
     return FilePart(
         file.path,
@@ -100,6 +107,8 @@ def _with_earlier(work: Work, part: FilePart, file: FileWork, earlier: EarlierVe
         # The earlier version has older changes by the same writer. Those can be undone only after the other writers'
         # changes.
         left.append(KeptChange(file.path, "filtered", names_of(strip(owners)), detail=ONE_PIECE))
+    # A target of None stands for HEAD's version. That is read from Git, and so lacks what a clean filter strips.
+    # `file.base` is None if HEAD has no such file.
     is_from_git = earlier.target is None and (bool(file.base) or _others_wrote(work, file, strip))
     return replace(
         part,
@@ -125,11 +134,13 @@ def _by_owners(work: Work, part: FilePart, file: FileWork, strip: OwnerFilter, *
     if not others and not is_renamed:
         # Nobody else has changes in the file, so it goes back to HEAD's version.
         return _with_earlier(work, part, file, EarlierVersion(None, raw=False), strip)
+    # `divisible_lines` is None if the file cannot be undone line by line, as when it is binary or filtered.
     if file.divisible_lines is None:
         return _in_one_piece(part, file, strip)
     relabels = []
     if file.origin and part.paths.result == file.path:
         relabels.append(_relabel_deleted(file.origin.file, strip))
+    # If only the undone writer owns the change to the whole file, as after its `chmod +x`, the earlier mode returns.
     has_set_mode = file.owned.whole and not strip(file.owned.whole)
     return replace(
         part,
@@ -163,6 +174,7 @@ def _relabel_deleted(old: FileWork, strip: OwnerFilter) -> UndoStep:
     removed.
     """
     removals = []
+    # For a deleted file, `removals` says who deleted it, and who had removed which lines of HEAD before that.
     for hunk in old.owned.removals:
         if owners := strip(hunk.owners):
             removals.append(msgspec.structs.replace(hunk, owners=owners))

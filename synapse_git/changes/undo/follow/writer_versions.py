@@ -10,7 +10,8 @@ together. In this module, "code" means the fingerprints (texts without layout) o
 The function ``strip`` removes the undone writer from a set of owners.
 
 A `Trail` has the history entries of one path: those to undo (``own``), and all other entries since (``others``). An
-entry's ``before`` is None if the file equalled HEAD's version. Its ``at_head`` is '' if HEAD had no such file.
+entry's ``before`` is None if the file equalled HEAD's version. Its ``at_head`` is '' if HEAD had no such file. Its
+``owners`` had uncommitted changes in the file before it. A ``mode`` of 0 stands for a missing file.
 """
 
 from __future__ import annotations
@@ -133,9 +134,12 @@ class WriterVersions:
     def _has_only_plain_edits(self, path: str, trail: Trail) -> bool:
         """Return true if the writer's changes involve no filter, merge, stash, move of HEAD, undo or recovery."""
         file, in_head = self._files.get(path), self._in_head(path)
+        # `is_filtered`: Git stores other content than the user sees, as with a clean filter. `how` is "git" if Git only
+        # brought the lines in, as in a merge or a stash pop.
         if (file and file.is_filtered) or trail.own[0].author.how == "git":
             return False
         for entry in trail.own:
+            # `at_head` and `key` both have the form "MODE BLOB".
             has_same_head = entry.at_head == (in_head.key if in_head else "")
             if not has_same_head or last_writes.involves_git(entry) or entry.kind in last_writes.REPEATING:
                 return False
@@ -147,6 +151,8 @@ class WriterVersions:
         ``is_old_name`` is true if the writer has renamed the file away from ``path``.
         """
         file = self._files.get(path)
+        # After edits by Ana, Ben and Ana, `last.entries` has only Ana's second edit, and `last.are_all` is false. The
+        # version before that edit still has her first one.
         last = last_writes.find(self._work, path, file, self._strip)
         if last is None:
             return None
@@ -156,6 +162,8 @@ class WriterVersions:
             is_loss = any(entry.victims for entry in last.entries)
             return self._before(path, last.entries) if last.are_all and not is_loss else None
         is_plain_deletion = not file.mode and (is_old_name or not self._strip(file.owned.writers))
+        # `divisible_lines` is None if the file cannot be undone line by line, as when it is binary, filtered or
+        # deleted.
         if file.divisible_lines is None and not is_plain_deletion:
             return self._before_one_piece(file, last)
         for _, touch_up in line_owners.touch_ups(file.owned.lines or ()):
@@ -176,10 +184,12 @@ class WriterVersions:
         way.
         """
         first, others = last.entries[0], self._strip(file.owned.writers)
+        # `owned.writers` are all who have something to undo in the file. Here the undone writer is not among them.
         if others == file.owned.writers:
             return None
         if first.before is None:
             return self._before(file.path, last.entries) if last.are_all and not others else None
+        # An entry's `victims` lost uncommitted changes through it. In the example, that is Ana.
         has_overwritten = bool(others) or any(entry.victims for entry in last.entries)
         if not file.is_filtered and not (has_overwritten and self._strip(first.owners)):
             # Nobody else has changes in the file, so it goes back to HEAD's version.
@@ -188,6 +198,8 @@ class WriterVersions:
         if target is None:
             return None
         has_lines = not file.is_filtered and bool(target.content) and steps.is_text(target)
+        # `Owned(None, owners)` gives the file to these owners as a whole, without lines. None means that the undo sets
+        # no owners, and leaves those that the history infers from the write.
         owned = None if has_lines and len(first.owners) == 1 else Owned(None, first.owners)
         if has_lines and first.owners <= self._present_owners:
             owned = last_writes.owners_before(self._work, first, file) or owned
@@ -202,6 +214,8 @@ class WriterVersions:
         is_ignored_or_hidden = file is None and self._work.store.file(self._work.worktree, path)
         if is_ignored_or_hidden or GITLINK in (in_head and in_head.mode, file and file.mode):
             return None
+        # A target of None stands for HEAD's version. `raw` says whether a target is in the form that the worktree has,
+        # such as with CRLF, and not in the form that Git stores.
         earlier = EarlierVersion(None, TimeSpan.before(first), raw=False)
         if first.before is None and not (file and self._strip(file.owned.writers)):
             # Nobody else has written the file, so it goes back to HEAD's version.
@@ -249,6 +263,9 @@ class WriterVersions:
         strip = self._strip
         owners_then = set(names(first.owners))
         has_new_owner = not owners_then.issuperset(names(strip(file.owned.owners)))
+        # Ben has changes in the file now, had none before `first`, and has not written it since. So he has adopted
+        # them, unless the writer brought his lines in: by a move (`moved_in`), or by renaming a file (`origin` is the
+        # old file).
         if has_new_owner and not candidate.moved_in and not file.origin:
             return True
         if not candidate.code:
@@ -293,6 +310,7 @@ class WriterVersions:
         by_owners = self._by_owners(renamed)
         if by_owners is None or renamed.origin is None:
             return False
+        # `origin.head` has HEAD's lines under the old name. They are the earlier version if its `target` is None.
         texts = renamed.origin.head
         if earlier.target:
             texts = line_matching.split(earlier.target.content or b"")

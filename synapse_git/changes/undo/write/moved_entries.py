@@ -6,6 +6,9 @@ the undo.
 
 An entry "fits" a file if it is HEAD's version plus only changes that the file keeps. Start at
 `MovedEntries.corrections`.
+
+A path's "trail" has its recorded changes that are undone (``own``). It is a "round trip" if those cancel out, and
+nobody else has changed the path since. A version whose ``mode`` is 0 stands for a missing file.
 """
 
 from __future__ import annotations
@@ -159,8 +162,8 @@ class MovedEntries:
         content = self._content(entry)
         if not content or not content_kinds.is_text(content):
             return False
-        # The entry does not fit if it has a line that is in neither HEAD nor the result, or lacks a line that is in
-        # both.
+        # The entry does not fit if it has a line that is in neither HEAD nor the result (`unknown`), or lacks a line
+        # that is in both (a `missing` line that is unchanged).
         for span in separation.align(self._lines(path), line_matching.split(content)):
             if span.unknown or not all(map(line_owners.is_changed, span.missing)):
                 return False

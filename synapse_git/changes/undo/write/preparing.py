@@ -2,6 +2,10 @@
 
 Each file needs a backup in the edit history, and its new content in "worktree form": with Git's filters and line
 endings applied, as in a checkout. `complete_copies` runs before the undo is planned, and `prepare` runs afterwards.
+
+A file can have two forms. With `core.autocrlf`, a.txt has CRLF in the worktree, and LF as Git stores it. The history's
+record of a changed file (its ``state``) has the id of the first content in ``copy.blob``, and the id of the second in
+``stored``. ``stored`` is '' if the two are equal. A ``mode`` of 0 stands for a missing file.
 """
 
 from __future__ import annotations
@@ -84,6 +88,7 @@ def prepare(recorder: Recorder, work: Work, plan: Plan, cause_of: CauseOf) -> Pr
         if step.path in staged and not staged[step.path].mode:
             obstacles.append(KeptChange(step.path, "conflict"))
         elif step.state and not is_kept(step.state.copy) and not request.force:
+            # The file differs from HEAD, but the history has no copy of this content, as for a very large file.
             obstacles.append(KeptChange(step.path, "no_copy"))
         elif _only_relabels(step, files.get(step.path)):
             relabels.append(step)
@@ -104,7 +109,8 @@ def _copy_large_files(recorder: Recorder, work: Work, request: UndoRequest, caus
     files = (file for file in work.files(request.pathspecs) if any(map(request.selects, file.owners)))
     # `pending` is set if the history has recorded the change, but has no copy of the content.
     for paths in index.batches([file.path for file in files if file.state.pending]):
-        recorder.record(paths, cause_of, paths)
+        # `named` treats the files as if a tool call had named them, so they are copied up to a higher size limit.
+        recorder.record(paths, cause_of, named=paths)
 
 
 def _repair_copies(work: Work, request: UndoRequest) -> None:
@@ -116,17 +122,23 @@ def _repair_copies(work: Work, request: UndoRequest) -> None:
     blobs = work.store.blobs
     for file in work.files(request.pathspecs):
         state, full = file.state, work.tree.full(file.path)
-        wanted = filter(None, (state.copy.blob, state.stored))
-        if state.pending or state.copy.mode == GITLINK or all(map(blobs.is_intact, wanted)):
+        blob_ids = filter(None, (state.copy.blob, state.stored))
+        # There is nothing to repair if no copy has been made (`pending`), or if the path is a submodule (`GITLINK`).
+        if state.pending or state.copy.mode == GITLINK or all(map(blobs.is_intact, blob_ids)):
             continue
         # If this fails, `prepare` will leave the file alone.
         with suppress(OSError):
             backups.keep(blobs, full, replacing.snapshot(full))
+            # That has stored the file as it is now. Copies are named by their content, so `copy.blob` is readable again
+            # if the file is unchanged. Then rebuild Git's form from it. `as_stored` omits a file that Git would not
+            # convert.
             if state.stored and (content := blobs.get(state.copy.blob)):
                 blobs.put(work.tree.as_stored({file.path: content}).get(file.path, content))
 
 
 def _only_relabels(step: UndoStep, file: FileWork | None) -> bool:
+    """Return true if the step would give the file the mode and content that it already has."""
+    # `file.content` is in Git's form. A `raw` target is in worktree form, so the two cannot be compared.
     return file is not None and not step.raw and step.target == Blob(file.mode, file.content)
 
 
@@ -140,6 +152,7 @@ def _before_writer(work: Work, path: str, request: UndoRequest, since: float) ->
         entry = stored.entry
         if entry.at < since or entry.kind is EntryKind.UNDO or not request.selects(entry.writer):
             break
+        # Entries come newest first. `before` is None if the file equalled HEAD's version.
         copy = entry.before
     return copy if copy and copy.mode else None
 
@@ -166,7 +179,9 @@ def _with_copies(
             continue
         model = earlier_copies[step.path] or copy
         if not earlier_copies[step.path] and file and file.mode == target.mode != git_mode(copy.mode):
-            # With core.fileMode off, Git's mode says nothing about the file on disk, so keep the mode on disk.
+            # Say core.fileMode is off, and run.sh is 644 in HEAD but 755 on disk. Git sees no change of mode, so
+            # `file.mode` is 644, and so is the planned `target.mode`. Only `copy.mode` has the 755. The undo is not
+            # meant to change the mode, so keep the one on disk.
             target = target._replace(mode=git_mode(copy.mode))
         writes.append(FileWrite(step, standing, copy, target, model))
     return writes
@@ -216,16 +231,23 @@ def _in_worktree_form(
     line_ending_models: dict[str, bytes] = {}
     for step in steps:
         file, target, copy = files.get(step.path), step.target, earlier_copies[step.path]
+        # `step.raw` means that `target` is already in worktree form, like a copy from the history. Any other target is
+        # in Git's form, and gets the line endings of `model`: the file from before the writer's changes.
         model = work.store.blobs.get(copy.blob) if copy and copy.blob and not step.raw else None
         if model:
             line_ending_models[step.path] = model
         if target is None:
             # The file goes back to HEAD's version, or is deleted if HEAD has none.
             ready[step.path] = Blob(0, b"")
+            # `file.base` is the file's entry in HEAD. Its converted content replaces the deletion in the result.
             if file and file.base:
                 to_convert[step.path] = file.base
         elif step.raw or file is None or (file.mode and not file.state.stored and b"\r\n" not in (model or b"")):
-            # No conversion is needed. `state.stored` is set only if Git stores the file in another form.
+            # The target is written as it is in three cases:
+            # - It is `raw`.
+            # - `file` is None: the path has no uncommitted changes, or Git ignores or hides them.
+            # - The file exists, Git stores it as it is on disk (no `stored`), and `model` has no CRLF. If the writer
+            #   has turned a CRLF file into LF under `core.autocrlf`, only `model` shows that CRLF must come back.
             ready[step.path] = target
         else:
             to_convert[step.path] = target

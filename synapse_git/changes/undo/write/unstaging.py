@@ -5,6 +5,9 @@ lost: it either stays staged, or is backed up in the edit history.
 
 A file's ``base`` is its entry in HEAD, or None. Its ``mode`` is 0 if it is deleted. A step's ``target`` is what the
 undo writes, where None stands for HEAD's version.
+
+The index has contents in the form that Git stores. A file's ``state.stored`` is set if that differs from the form on
+disk, as for a CRLF file under `core.autocrlf`. A step is ``raw`` if its target is in the form on disk.
 """
 
 from __future__ import annotations
@@ -92,6 +95,7 @@ class Unstaging:
                 if file is None or entry == file.base or step.path in entries or moved.is_in_place(step.path):
                     continue
                 if step.is_committed:
+                    # HEAD may have some of the undone changes, as in `undo 3 --committed`.
                     contents |= self._without_uncommitted(step, file, entry)
                 elif entry is None:
                     # After `git rm a.py`, the file is gone from the worktree too, and its entry comes back. After
@@ -154,11 +158,14 @@ class Unstaging:
 
         The reversal of the committed changes is not staged. The result is empty if the entry should stay as it is.
         """
+        # `divisible_lines` are the file's lines with their owners. They are None for a binary or filtered file.
         if not (entry and step.target and step.target.mode and file.divisible_lines):
             return {}
         result = step.target.content or b""
         if file.state.stored:
             result = result.replace(b"\r\n", b"\n")
+        # The agent may also have uncommitted changes that this undo keeps. `only_differing` relabels those as another
+        # writer's, so that they stay staged.
         lines = hunks.only_differing(line_matching.split(result), file.divisible_lines, self._strip_agent)
         staged = self._work.tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES)
         if not staged:
@@ -185,11 +192,15 @@ class Unstaging:
             # Match the staged text against the file's lines, and revert in it the changes that are being undone.
             spans = separation.align(lines, line_matching.split(content))
             text = separation.join(separation.switched(spans, self._is_undone, on=False))
+            # If the file's current mode is staged, the entry gets the mode that the undo gives the file. So a staged
+            # `chmod +x` is undone with it. If another mode is staged, that mode stays.
             mode = 0
             if entry.mode == file.mode:
                 mode = target.mode if target and target.mode else file.earlier_mode
             rest = Blob(mode or entry.mode, text if text or file.base else None)
         elif vanishes or (target is None and self._is_the_writers(step.path, entry)):
+            # The staged version cannot be divided by line, as with logo.png. Reset the entry if the undo deletes a new
+            # file, or if the file goes back to HEAD's version and the undone writer made the staged one.
             rest = Blob(0, None)
         else:
             return None
@@ -220,6 +231,7 @@ def _stored_lines(step: UndoStep, file: FileWork) -> Sequence[Line] | None:
     """Return the step's lines as Git stores them, or None if a filter changes more than their line endings."""
     if step.lines is None or not step.raw or not file.state.stored:
         return step.lines
+    # `copy.blob` is the id of the content on disk, and `file.content` is the content as Git stores it.
     if (file.load(file.state.copy.blob) or b"").replace(b"\r\n", b"\n") != file.content:
         return None
     return [line._replace(text=line.text.replace(b"\r\n", b"\n")) for line in step.lines]
