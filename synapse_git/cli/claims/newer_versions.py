@@ -114,21 +114,24 @@ def _newer_branches(env: Mapping[str, str], here: Checkout, claimed: Sequence[st
 
 
 def _has_edits(here: Checkout, branch: _Branch, path: str) -> bool:
-    """Return true if HEAD has all of the branch's edits of ``path``.
+    """Return true if HEAD, or the checkout's base, has all of the branch's edits of ``path``.
 
     After a squash merge, this checkout may never see the branch's commits. The colleague's machine still reports the
     branch as unmerged, until she fetches.
     """
-    from synapse_git.merging.outlines import ranges  # slow to load
+    from synapse_git.client import base_versions  # slow to load
+    from synapse_git.merging.outlines import ranges
     from synapse_git.repo.git_objects import GitObjects
 
-    edits = branch.get("edits", {}).get(path)
+    edits, base = branch.get("edits", {}).get(path), base_versions.find(here)
+    tips = [refs.head(here.git_dir), base.ref.commit] if base else [refs.head(here.git_dir)]
     with closing(GitObjects(here.common_dir)) as objects:
         if not edits or not objects.has(branch["base"]):
             return False
-        entries = (objects.entry(commit, path) for commit in (branch["base"], refs.head(here.git_dir)))
-        old, new = (objects.read(entry.id, _MAX_BYTES) if entry else None for entry in entries)
-    return new is not None and {span.edit for span in ranges.diff(old, new).spans}.issuperset(map(tuple, edits))
+        entries = (objects.entry(commit, path) for commit in (branch["base"], *tips))
+        old, *versions = (objects.read(entry.id, _MAX_BYTES) if entry else None for entry in entries)
+    found = ({span.edit for span in ranges.diff(old, new).spans} for new in versions if new is not None)
+    return any(made.issuperset(map(tuple, edits)) for made in found)
 
 
 def _unmerged_paths(branch: _Branch, own_commits: Collection[str]) -> list[str]:

@@ -91,6 +91,11 @@ def test_a_squashed_version_is_not_newer_on_either_machine(team):
     assert "newer" not in bob.synapse("claim", PICTURE).err
     bob.done("synapse-git", "release")
     assert "origin/main has" not in ana.synapse("claim", PICTURE).err
+    ana.done("synapse-git", "release")
+    # Without the merge in his checkout, Bob is sent to the base, and not to the merged branch.
+    bob.done("git", "reset", "-q", "--hard", "HEAD~")
+    notes = bob.synapse("claim", PICTURE).err
+    assert "origin/main has a newer version" in notes and "branch blue" not in notes
 
 
 def test_a_colleagues_new_file_with_a_space_in_its_name_is_newer(team):

@@ -4,6 +4,7 @@ import pytest
 
 from synapse_git.client import hub_client
 from tests.hub.team.hosts import NAMESPACE, pair
+from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.hooking import allowed, refused
 from tests.support.waiting import until, until_housekeeping_has_run
 
@@ -45,6 +46,21 @@ def test_a_commit_right_after_the_pull_is_not_refused(box, team):
     script = "git pull -q && echo mine >>src/a.py && git commit -qam mine"
     allowed(owner.run("sh", "-c", script, agent="bob"))
     until(lambda: "ended with the merge" in member.done("synapse-git", "inbox", agent="ana"))
+
+
+@pytest.mark.parametrize("has_ended", [False, True])
+def test_a_members_agent_hears_of_a_waiter_only_while_its_claim_lasts(box, tmp_path, has_ended):
+    with pair(box, tmp_path, "--edits", "warn") as (owner, member):
+        agent = SimulatedAgent.started(member)
+        agent.run("synapse-git claim src/a.py -t basket --until-merged")
+        assert owner.synapse("claim", "src/a.py", "--wait", "1s", agent="bob").code == 1
+        until(lambda: "began to wait" in member.done("synapse-git", "log", "--json"))
+        if has_ended:
+            owner.done("synapse-git", "release", "-t", "basket", "--force", "--reason", "over", agent="bob")
+            until(lambda: not claims(owner))
+        heard = agent.heard_by_next_call()
+        assert ("bob began to wait" in heard) is not has_ended
+        assert ("The merge frees it" in heard) is not has_ended
 
 
 def test_uncommitted_work_is_reported_and_keeps_the_claim(box, team):

@@ -33,13 +33,13 @@ class ClaimNotices:
         self._run = run
 
     def is_needless(self, message: Message) -> bool:
-        """Return true if the message is a notice from this hub that is out of date, or that repeats another notice.
+        """Return true if the message is a hub's notice that is out of date, or that repeats another notice.
 
         Raises: CheckoutError.
         """
         hub, sent = self._services.hub, message.sent
-        # Keep messages from agents, messages that another hub has relayed (`origin`), and broadcasts.
-        if not message.notice or sent.origin or not sent.to:
+        # Keep messages from agents, and broadcasts.
+        if not message.notice or not sent.to:
             return False
         if edit := notices.foreign_edit_of(hub.state, sent):
             # `claimed_edits` tells the agent of its own edits.
