@@ -41,13 +41,22 @@ class CurrentProject:
         self.is_remote = caller.checkout.owned_elsewhere()
 
     def has_changed(self) -> bool:
-        """Return true if the checkout's settings and this machine's teams now select a different project."""
+        """Return true if the checkout's settings and this machine's teams now select a different project.
+
+        Also return true if the project has changed and changed back, and the hub still has the checkout's claims in the
+        other project. Raises: SynapseError.
+        """
         try:
             here = self._reopen()
-            return (here.namespace(), here.shares()) != (self.namespace, self.shares)
+            return (here.namespace(), here.shares()) != (self.namespace, self.shares) or self._is_listed_elsewhere(here)
         # The checkout was moved or deleted. That does not change its project.
         except CheckoutError:
             return False
+
+    def _is_listed_elsewhere(self, here: checkout.Checkout) -> bool:
+        tree = here.outer.tree()
+        listed = self._caller.query("/v2/worktrees", worktree=tree).document["worktrees"] if tree else []
+        return any(known["namespace"] != here.outer.namespace() for known in listed)
 
     def outdates(self, reason: str) -> bool:
         """Return true if the project has changed, so that a refusal with this reason code no longer applies.

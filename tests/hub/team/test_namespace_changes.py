@@ -3,6 +3,7 @@
 Either the claim still blocks others, or its holder is notified and can no longer use it.
 """
 
+import signal
 import subprocess
 import time
 from contextlib import ExitStack
@@ -119,6 +120,25 @@ def test_claims_survive_a_namespace_change_team_init_and_a_transfer(hosts):
     a.done("synapse-git", "team", "transfer", NAMESPACE, "b")
     machine.check_held(b)
     machine.finish()
+
+
+def test_a_waiter_that_misses_a_namespace_change_and_its_reversal_keeps_waiting(hosts):
+    """The waiter is paused, so it never sees the setting that has moved the holder's claim away."""
+    a, _, stack = hosts
+    a.done("synapse-git", "claim", "--name", "port", "-t", "first", agent="ana")
+    waiter = start(a, stack, "claim", "--name", "port", "-t", "next", "--wait", "5m", "--agent", "bob")
+    assert "waiting" in waiter.stderr.readline()
+    stack.callback(waiter.send_signal, signal.SIGCONT)
+    waiter.send_signal(signal.SIGSTOP)
+    a.done("git", "config", "synapse.namespace", "solo")
+    a.done("synapse-git", "check", "any", agent="cy")
+    a.done("git", "config", "--unset", "synapse.namespace")
+    waiter.send_signal(signal.SIGCONT)
+    assert "claims moved to local:" in waiter.stderr.readline()
+    assert holders(a, {"name": ["--name", "port"]}) == {"name": "ana"}
+    assert waiter.poll() is None
+    a.done("synapse-git", "release", "-t", "first", agent="ana")
+    assert waiter.wait(PATIENCE_S) == 0
 
 
 def test_claims_outlast_joining_a_restore_and_a_changed_remote(hosts, tmp_path):
