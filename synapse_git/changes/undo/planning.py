@@ -31,6 +31,7 @@ from synapse_git.changes.undo.request import (
 from synapse_git.repo import refs
 
 _MAX_SEARCHED_TURNS = 20
+_HALF_A_RENAME = "it was renamed, and would not get its old name back. Undo both names, if need be with --committed"
 
 
 def plan(work: Work, request: UndoRequest) -> Plan:
@@ -47,9 +48,25 @@ def _draft(work: Work, choice: Choice) -> Draft:
     """Decide what each file becomes, and list the changes that stay. The result is not checked yet."""
     draft = _follow_and_decide(work, choice)
     if choice.turns:
+        draft = _without_half_renames(work, choice, draft)
         draft = replace(draft, left=_left_of_turns(work, choice, draft))
         draft = ignored_files.added_to(work, choice.turns, choice.request.pathspecs, draft)
     return replace(draft, left=[*choice.left, *draft.left])
+
+
+def _without_half_renames(work: Work, choice: Choice, draft: Draft) -> Draft:
+    """Keep each file that the turns have renamed, if the draft deletes it and does not restore its old name.
+
+    Say a turn edits a.py, commits it, and runs `mv a.py b.py`. The undo does not follow the file across that commit, so
+    b.py looks like a file that the turn has created.
+    """
+    deleted = {path for path, trail in choice.trails.items() if not trail.own[-1].after.mode} - draft.steps.keys()
+    halves = []
+    for file in work.files() if deleted else ():
+        step = draft.steps.get(file.path)
+        if step and step.deletes and file.renamed_from and file.renamed_from.file.path in deleted:
+            halves.append(KeptChange(file.path, "existed_before", detail=_HALF_A_RENAME))
+    return replace(draft.without(half.path for half in halves), obstacles=[*draft.obstacles, *halves])
 
 
 def _follow_and_decide(work: Work, choice: Choice) -> Draft:
