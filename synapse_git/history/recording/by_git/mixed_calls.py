@@ -158,7 +158,7 @@ class MixedCalls:
         old, objects = reading.old, self._tree.objects
         if not _may_stash_and_write(cause) or old is None or old.base != reading.base_key:
             return False
-        is_plain_deletion = not (reading.mode or reading.clean) and stat.S_ISREG(old.copy.mode) and not old.stored
+        is_plain_deletion = not (reading.mode or reading.clean) and stat.S_ISREG(old.copy.mode)
         dropped = self._stashes.dropped_since(cause.began)
         for entry, seen in self._stashes.recent():
             if seen < cause.began or entry.id in dropped or not (is_plain_deletion or _is_plain(reading)):
