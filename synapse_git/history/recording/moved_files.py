@@ -146,6 +146,7 @@ def _follow_back(drafts: Sequence[Draft]) -> None:
         state, target = source.reading.old, restored_by_blob.get(source.old.blob)
         if state is None or target is None or source.new.mode or source.cause.restores:
             continue
+        target.moved_back = True
         for line in state.ownership.with_text(source.old.texts).lines or ():
             if line.removed_by:
                 target.returned.append(Undone(line.removed_by, removed=(fingerprint(line.text),)))

@@ -104,7 +104,9 @@ class MovedOwners:
         line = lines[index]
         if writers:
             line = line._replace(added_by=_settled(writers), corrects=original.corrects)
-        elif line.added_by == FRESH:
+        # The user ran `mv b.py a.py`, and Ben has moved a.py aside and back. The lines from b.py are committed, but in
+        # a.py they are the user's change. They stay `FRESH`, so that `save` gives them back.
+        elif line.added_by == FRESH and not self._drafts[path].moved_back:
             line = line._replace(added_by=frozenset({self._drafts[path].cause.writer}))
         # A "touch-up" records another writer's rename or reformatting of the line.
         if original.touch_up and line.text == original.text:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.changes.recorded import Recorded, numbered
 from tests.changes.undo.watched import Watched
 from tests.faults.scale import variants
 
@@ -109,3 +110,14 @@ def test_undo_restores_a_name_that_the_user_had_renamed_away(box, repo):
     checkout.turn("mv b c")
     box.done("synapse-git", "undo", "--last")
     assert checkout.files() == earlier
+
+
+def test_a_file_that_the_user_gave_a_reused_name_stays_theirs_when_an_agent_moves_it_aside_and_back(box):
+    repo = Recorded(box, {"a": numbered(), "b": "first of b\nsecond of b\n"})
+    repo.run("you", "git mv a old")
+    repo.run("you", "git mv b a")
+    repo.run("ana", "git mv a aside")
+    repo.run("ana", "git mv aside a")
+    assert "+first of b" in repo.synapse("diff", "you", "--", "a")
+    assert not repo.undo("ana").done
+    assert repo.read("a") == "first of b\nsecond of b\n"
