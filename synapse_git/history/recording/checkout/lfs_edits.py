@@ -67,6 +67,9 @@ def _recorded(reading: Reading, blobs: Blobs) -> bytes | None:
     # ``raw`` is the content on disk. ``stored`` is what Git would store, which is a pointer for a file in LFS.
     if reading.old is None or not content_kinds.is_text(reading.raw) or not lfs.is_pointer(reading.stored or b""):
         return None
+    # A version that was rebuilt from Git's objects has only the pointer, and no lines to compare.
+    if reading.raw == reading.stored:
+        return None
     # If the record (``old``) is ``pending``, the content was not copied at that time.
     return blobs.get(reading.old.copy.blob) if reading.old.copy.blob and not reading.old.pending else None
 
