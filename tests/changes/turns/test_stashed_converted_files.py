@@ -25,3 +25,27 @@ def test_undo_restores_a_converted_file_that_one_call_stashed_and_renamed(box, r
     assert (box.done("git", "status", "--porcelain"), (repo / "old.csv").read_bytes()) == ("", committed)
     agent.play_turn("a chore", ["git stash pop -q"])
     assert [row["writer"] for row in box.synapse("diff", "--json").json()["writers"]] == ["you"]
+
+
+@pytest.mark.parametrize("attribute", [pytest.param("filter=lfs", marks=needs_lfs), "text"])
+@pytest.mark.parametrize("in_other_worktree", [False, True])
+def test_a_file_that_a_pop_leaves_on_a_branch_without_it_is_not_all_the_stashers(
+    box, repo, attribute, in_other_worktree
+):
+    if "lfs" in attribute:
+        box.done("git", "lfs", "install", "--skip-repo")
+    box.write(".gitattributes", f"*.csv {attribute}\n")
+    box.done("sh", "-ec", "git add .; git commit -qm attributes; git branch without")
+    box.done("sh", "-ec", "seq -f 'row %g' 4 >data.csv; git add .; git commit -qm data")
+    agent = SimulatedAgent.started(box)
+    agent.play_turn("a chore", ["echo AGENT >>data.csv", "git stash -q"])
+    if in_other_worktree:
+        box.done("git", "worktree", "add", "-q", "../other", "without")
+        box.cwd = repo.parent / "other"
+    else:
+        box.done("git", "checkout", "-q", "without")
+    assert "modify/delete" in box.run("git", "stash", "pop").text
+    box.done("git", "reset", "-q")
+    [row] = box.synapse("diff", agent.name, "--json").json()["writers"]
+    assert [file["others"] for file in row["files"]] == [["you"]]
+    assert "+row" not in row["patch"]

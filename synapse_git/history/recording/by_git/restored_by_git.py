@@ -307,14 +307,18 @@ class GitReturns:
             # Skip an entry that did not change this file, or whose version is committed by now.
             if stashed in (base, draft.reading.base):
                 continue
-            is_whole = not draft.reading.old and _is_version(draft, stashed)
+            is_stashed_version = not draft.reading.old and _is_version(draft, stashed)
+            # If the entry edits a file that HEAD lacks, Git leaves the whole file. Only the edit is the entry's change.
+            is_whole = is_stashed_version and bool(draft.reading.base or not base)
             change = _hunk(NOBODY, added, removed) if is_whole else self._change(base, stashed)
-            is_applied = is_whole or (change.size and _contains(added, removed, change))
+            is_applied = is_stashed_version or (change.size and _contains(added, removed, change))
             # Use only an entry that existed before the call began. A newer entry holds only lines that the history
             # already knows, and lines that the call itself has written.
             if is_applied and stash.seen < (began := draft.cause.began or draft.reading.changed_at):
                 since = began if draft.reading.mode else self._end_of_stash(draft, stash)
                 if not returned_lines.is_typed_over_stash(self._tree, draft, [change], since=since):
+                    if is_stashed_version and not is_whole:
+                        draft.returned.append(Undone(frozenset({draft.cause.writer}), removed=(EXISTS,)))
                     self._give_to_maker(draft, stash, change, is_whole=is_whole)
                 return
 
