@@ -16,6 +16,7 @@ MEASURES = (
     "commit_hooks",
     "command",
     "last_release",
+    "member_commit",
     "agents",
     "long_file",
     "load",
