@@ -6,6 +6,7 @@ instead, with a command that takes the change back. Start at `tell`.
 
 from __future__ import annotations
 
+import math
 import os
 from collections import defaultdict
 from collections.abc import Sequence
@@ -29,6 +30,9 @@ from synapse_hub.guard.rules.wording import advice
 from synapse_hub.service.services import Services
 
 _MAX_ENTRIES = 50
+_MAX_CALL_S = 3600.0
+# A rename sets a file's ctime but not its mtime. If they differ by more than this, the content is older than the name.
+_MAX_WRITE_NS = 1_000_000_000
 # By a file's code in `git status --porcelain`, the Git command that returns the file to its state in HEAD. A file that
 # has both staged and unstaged changes has none, because the staged ones may be older than the call.
 _TAKE_BACK = {
@@ -89,6 +93,9 @@ def _take_back(recorder: Recorder, claims: ClaimChecks, here: Checkout, paths: S
     histories = [_split_at_last_call(recorder, path, agent) for path in paths]
     if not all(of_call for of_call, _ in histories):
         return ""
+    # Taking back one half of a move would delete the only copy of what was moved.
+    if _may_have_moved_in(recorder, paths, agent, [of_call[-1] for of_call, _ in histories]):
+        return ""
     # `before` is None if the file matched HEAD. A claim that was taken in this checkout would refuse Git's command.
     were_clean = all(of_call[-1].before is None for of_call, _ in histories)
     if were_clean and not claims.lines.claimed_here(here, in_tree(paths, here)):
@@ -97,6 +104,18 @@ def _take_back(recorder: Recorder, claims: ClaimChecks, here: Checkout, paths: S
     if any(entry.writer.may_be(agent) for _, earlier in histories for entry in earlier):
         return ""
     return advice.undo_last_turn(Place(here.root, is_current=False), paths)
+
+
+def _may_have_moved_in(recorder: Recorder, paths: Sequence[str], agent: str, changes: Sequence[Entry]) -> bool:
+    """Return true if the call that made ``changes`` may have moved another file to one of ``paths``."""
+    calls, start = {entry.call for entry in changes}, min(entry.at for entry in changes) - _MAX_CALL_S
+    for stored in recorder.store.entries_naming(agent, start, math.inf):
+        is_elsewhere = stored.worktree != recorder.id or stored.path not in paths
+        if is_elsewhere and stored.entry.call in calls and not stored.entry.after.mode:
+            return True
+    # The removal of a file outside the checkout is not recorded.
+    states = filter(None, (recorder.store.file(recorder.id, path) for path in paths))
+    return any(state.stamp.changed_ns - state.stamp.modified_ns > _MAX_WRITE_NS for state in states)
 
 
 def _restore(here: Checkout, paths: Sequence[str]) -> str:

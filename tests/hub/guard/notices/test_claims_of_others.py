@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 
 import pytest
@@ -114,6 +115,32 @@ def test_no_command_is_printed_for_a_file_that_the_agent_has_changed_before(box,
     claim_elsewhere("src/a.py")
     told = agent.run_script("echo mine >>src/a.py").told
     assert "Stop" in told and not take_back_command(told)
+
+
+@pytest.mark.parametrize("target", ["src/draft.py", "src/a.py"])
+def test_no_command_is_printed_after_a_move_of_earlier_work(box, claim_elsewhere, target):
+    claim_elsewhere("src")
+    agent = SimulatedAgent.started(box)
+    agent.run_script("echo earlier >draft.py")
+    told = agent.run_script(f"mv draft.py {target}; echo more >>{target}").told
+    assert "Stop" in told and not take_back_command(told)
+
+
+def test_no_command_is_printed_after_a_move_from_outside_the_checkout(box, repo, claim_elsewhere):
+    download = repo.parent / "download.txt"
+    download.write_text("the only copy\n")
+    os.utime(download, (1e9, 1e9))
+    claim_elsewhere("src")
+    told = SimulatedAgent.started(box).run_script("mv ../download.txt src/").told
+    assert "Stop" in told and not take_back_command(told)
+
+
+def test_a_removal_by_an_earlier_call_does_not_withhold_the_command(box, claim_elsewhere):
+    claim_elsewhere("src")
+    agent = SimulatedAgent.started(box)
+    agent.run_script("echo earlier >draft.py")
+    agent.run_script("rm draft.py")
+    assert "clean -f" in take_back_command(agent.run_script("echo mine >src/new.py").told)
 
 
 @pytest.mark.parametrize("script", ["echo mine >>src/a.py", "sed -i s/user/agent/ src/a.py"])
