@@ -32,11 +32,10 @@ _OPTIONS = ("--quiet", "--no-write-fetch-head", "--no-tags", "--no-recurse-submo
 _ONLY_ONE_REF = ("--refmap=", "--no-prune")
 # `network.run` prevents prompts in the terminal, and these prevent a dialog.
 _NO_DIALOGS = {"GIT_ASKPASS": "", "SSH_ASKPASS_REQUIRE": "never"}
-# Matches the start of a setting, as KEY=VALUE, that names a program for fetching. A URL such as `x::y` starts one too.
-_NAMES_PROGRAM = r"""(?x)
-    (core\.(sshcommand|gitproxy|askpass|alternaterefscommand) | credential\.(.*\.)?helper)=.
-    | remote\..*\.(uploadpack|vcs)=
-    | (remote\..*\.url=|url\.) (?!(https?|ssh|git|file)://) [\w+.-]+:(:|//)"""
+# The settings that name a program for fetching, unless their value is empty.
+_COMMAND_KEYS = r"core\.(sshcommand|gitproxy|askpass|alternaterefscommand)|credential\.(.*\.)?helper"
+# The start of a URL, such as `x::y`, for which Git runs a remote helper.
+_HELPER_URL = r"(?!(https?|ssh|git|file)://)[\w+.-]+:(:|//)"
 
 
 def fetch(context: Context, name: str = "") -> bool:
@@ -55,7 +54,7 @@ def fetch(context: Context, name: str = "") -> bool:
     # An agent may run a wait without approval, outside its sandbox. So start no program or hook that it could choose.
     settings = git_config.read(here.root, context.env).entries
     own_settings = [entry for entry in settings if entry.scope in ("local", "worktree")]
-    if any(re.match(_NAMES_PROGRAM, f"{entry.key}={entry.value}") for entry in own_settings):
+    if any(map(_names_program, own_settings)):
         why = "this repository's settings name a program for fetching"
     else:
         env = steps.without_location(context.env) | _NO_DIALOGS
@@ -69,6 +68,17 @@ def fetch(context: Context, name: str = "") -> bool:
     command = f"git fetch {texts.shell(branch.remote)}"
     output.message(f"note: {texts.safe(branch.short)} was not fetched ({why}). To see what is new there: {command}")
     return False
+
+
+def _names_program(entry: git_config.ConfigEntry) -> bool:
+    """Return true if a fetch may start a program that this setting chooses."""
+    section, _, rest = entry.key.partition(".")
+    subsection, _, name = rest.rpartition(".")
+    if section == "url":
+        return bool(re.match(_HELPER_URL, subsection))
+    if section == "remote":
+        return name in ("uploadpack", "vcs") or (name == "url" and bool(re.match(_HELPER_URL, entry.value)))
+    return bool(entry.value and re.fullmatch(_COMMAND_KEYS, entry.key))
 
 
 @contextmanager

@@ -75,6 +75,26 @@ def test_no_fetch_if_the_repository_names_a_program_for_it(team, setting):
     assert "not fetched" not in bob.synapse("claim", PICTURE).err and fetched(bob) != before
 
 
+@pytest.mark.parametrize(
+    ("key", "value", "is_fetched"),
+    [
+        ("core.sshCommand", "\nfalse", False),
+        ("credential.helper", "\nfalse", False),
+        ("remote.other.url", "helper::address", False),
+        ("url.helper::address.insteadOf", "unused:", False),
+        ("credential.helper", "", True),
+        ("url.https://host.invalid/.insteadOf", "unused:", True),
+    ],
+)
+def test_the_value_of_a_setting_decides_whether_it_names_a_program(team, key, value, is_fetched):
+    ana, bob = team
+    push(ana, "src/a.py", "new\n")
+    before = fetched(bob)
+    bob.done("git", "config", key, value)
+    bob.done("synapse-git", "claim", PICTURE)
+    assert (fetched(bob) != before) == is_fetched
+
+
 def test_a_slow_fetch_is_given_up_and_the_claim_stays(team):
     _, bob = team
     bob.done("git", "config", "--global", "remote.origin.uploadpack", "sleep 600 #")
@@ -167,3 +187,4 @@ def test_a_woken_agent_is_told_to_merge_and_not_to_fetch(team):
     ana.done("git", "push", "-q", "origin", "HEAD:main")
     woken = bob.run(*as_agent, "100")
     assert woken.code == 0 and "first merge that branch" in woken.err and "git fetch" not in woken.err
+    assert "or rebase" not in woken.err
