@@ -17,8 +17,8 @@ from synapse_git.repo.branch_refs import LOCAL, Ref
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.remotes import RemoteBranch
 
-_MERGE = "The base branch has a newer version than your checkout: first merge that branch, or rebase on it."
-_FETCH = "If a colleague held it, their change is not here yet: first run git fetch, and look at what they changed."
+_MERGE = "The base branch has a newer version than your checkout: first merge that branch."
+_FETCH = "A colleague's change may not be here yet. If you do not have it, first run git fetch and look at it."
 
 
 class CheckoutBase(NamedTuple):
