@@ -14,7 +14,7 @@ def test_leaving_ends_the_membership_and_the_claims(team: tuple[Host, Host]) -> 
     assert b.synapse("claim", "src/a.py", "-t", "login", agent="ben").code == 0
     left = b.synapse("team", "leave")
     assert left.code == 0 and "could not be told" not in left.text
-    assert "Claims that ended: login. a may" in left.text
+    assert "Claims that ended: login. a may" in left.text and "checkpoints" not in left.text
     assert b.synapse("status", "--json").json()["claims"] == []
     (entry,) = a.synapse("team", "status", "--json").json()["namespaces"]
     assert entry["members"] == []
@@ -25,6 +25,14 @@ def test_leaving_ends_the_membership_and_the_claims(team: tuple[Host, Host]) -> 
     assert "words" in a.synapse("team", "leave", NAMESPACE).out
     told = a.synapse("inbox", agent="ana").out
     assert f"(docs) was taken away from you, since a left the team of {NAMESPACE}" in told
+
+
+@pytest.mark.parametrize("words", [("hub", "stop"), ("team", "remove", NAMESPACE, "b")], ids=["away", "removed"])
+def test_leaving_says_if_the_checkpoints_stay_behind(team: tuple[Host, Host], words: tuple[str, ...]) -> None:
+    a, b = team
+    a.done("synapse-git", *words)
+    left = b.synapse("team", "leave")
+    assert left.code == 0 and "a did not send the team's checkpoints" in left.err
 
 
 def test_a_removed_member_loses_its_claims_and_its_requests_are_refused(team: tuple[Host, Host]) -> None:

@@ -174,7 +174,9 @@ async def leave(services: Services, namespace: str) -> LeaveReply:
     checkpoints = {claim.task_id: claim.checkpoint for claim in forwarded if claim.checkpoint is not None}
     async with running_commands.kept_exclusive(services, namespace):
         # Notify the owners first: their addresses and keys are about to be deleted.
-        notified = [await _tell_of_leaving(services, owner, namespace, checkpoints) for owner in owners]
+        answers = [await _tell_of_leaving(services, owner, namespace) for owner in owners]
+        for _, sent in answers:
+            checkpoints |= sent or {}
         async with services.team.lock:
             await services.change_team(joining.without(services.team.settings, namespace))
             await _record_no_owner(services, namespace)
@@ -190,22 +192,28 @@ async def leave(services: Services, namespace: str) -> LeaveReply:
     for claim in forwarded:
         await tell_of_end(services, claim, reason)
         ended.append(claim.task_id)
-    return LeaveReply(namespace=namespace, owner=", ".join(owners), told=all(notified), ended=sorted(ended), id=me)
+    return LeaveReply(
+        namespace=namespace,
+        owner=", ".join(owners),
+        told=all(is_told for is_told, _ in answers),
+        ended=sorted(ended),
+        id=me,
+        lacks_checkpoints=not rival_owners and any(sent is None for _, sent in answers),
+    )
 
 
-async def _tell_of_leaving(services: Services, owner: str, namespace: str, checkpoints: dict[str, Any]) -> bool:
-    """Tell the owner that this hub leaves. Return true if the owner now knows that this hub is gone.
+async def _tell_of_leaving(services: Services, owner: str, namespace: str) -> tuple[bool, dict[str, Any] | None]:
+    """Tell the owner that this hub leaves.
 
-    Add the checkpoints of the team's unfinished tasks to ``checkpoints``, if the owner sends them.
+    Return whether the owner now knows that, and the checkpoints of the team's unfinished tasks if it has sent them.
     """
     # The follower reads the owner's feed of changes. It knows if the owner has already removed ("dismissed") this hub.
     follower = services.peer_feeds.get(owner)
     was_dismissed = follower is not None and namespace in follower.dismissed
     farewell = msgspec.json.encode(TeamRemoveBody(namespace=namespace, hub=services.team.id))
     reply = await services.forwarder.ask(owner, "/v2/team/remove", farewell)
-    if not isinstance(reply, Refusal):
-        checkpoints |= reply.document.get("checkpoints", {})
-    return not reply.reason or was_dismissed or dismissal.is_dismissal(reply)
+    checkpoints = None if isinstance(reply, Refusal) else reply.document.get("checkpoints")
+    return not reply.reason or was_dismissed or dismissal.is_dismissal(reply), checkpoints
 
 
 async def remove(services: Services, namespace: str, hub: str, *, leaves: bool) -> Removed:
