@@ -109,7 +109,7 @@ class RemoteVerdict:
             return None
         age = texts.span(max(now - self._cache.heard_at.lease, 0.0))
         caveat = f"The team's owner {self._owner} did not answer, so this is as last heard {age} ago."
-        return Decided([], verdict.document() | {"fix": f"{caveat} {unchecked_changes.SEE_STATUS}"})
+        return Decided([], verdict.document() | {"fix": f"{caveat} {unchecked_changes.SEE_STATUS}", "owner_away": True})
 
     def _requests(
         self, verdict: Verdict, paths: Sequence[str], *, locks: bool, holds: bool

@@ -67,7 +67,8 @@ def about_holders(change: GitChange, harms: Sequence[Harm], reader: RefusedAgent
     conflicts = problem.get("conflicts")
     if ended := ended_holders.advice(reader.env, problem, for_agent=context.by_agent):
         return ended
-    if not conflicts:
+    # A message and a forced release both need the team's owner.
+    if not conflicts or (problem.get("owner_away") and not context.by_agent):
         return []
     holder, is_held_by_command = str(conflicts[0]["owner"]), texts.ends_with_command(conflicts[0])
     if not context.by_agent:
@@ -78,6 +79,8 @@ def about_holders(change: GitChange, harms: Sequence[Harm], reader: RefusedAgent
     # then only waits for explicit claims.
     awaited = problems.explicit_conflicts(problem) if harms else conflicts
     wait = holder_advice.background_wait(reader, context.here, awaited) if context.here else ""
+    if problem.get("owner_away"):
+        return [wait] if wait else []
     if is_held_by_command:
         return [holder_advice.about_command(conflicts[0]), *filter(None, [wait])]
     return holder_advice.before_wait(reader, holder, wait) if wait else holder_advice.about_name(reader, holder)

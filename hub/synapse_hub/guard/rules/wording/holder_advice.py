@@ -98,6 +98,9 @@ def about_claims(reader: RefusedAgent, claimed: Claimed, *, offers_wait: bool) -
     if offers_wait and (way := _instead_of_waiting(reader, [conflict["owner"] for conflict in conflicts])):
         return [way]
     wait = background_wait(reader, claimed.here, conflicts) if offers_wait else ""
+    # A message to another machine needs the team's owner.
+    if claimed.problem.get("owner_away"):
+        return [wait] if wait else []
     if not wait and (ended := ended_holders.advice(reader.env, claimed.problem, for_agent=True)):
         return ended
     # A claim may be held for a running command. That command continues even if the holder's last turn has ended.
