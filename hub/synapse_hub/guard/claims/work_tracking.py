@@ -157,12 +157,30 @@ def _note_checkout(work: Work, now: Branches, git_dir: str, covered: Covered) ->
     ref = now.heads[git_dir]
     if ref in work.branches or operations.is_in_series(git_dir) or not (tip := now.tip(ref)):
         return
-    excluded = [f"^{base.commit}" for base in now.targets(now.bases_of(ref, tip), ref)]
-    commits = commit_logs.with_paths(now.common_dir, tip, *excluded) if excluded else []
-    if relevant := {commit.id for commit in commits if covered(commit.paths)}:
+    if relevant := _unmerged_commits(now, ref, tip, covered):
         logs = reflogs.read(now.common_dir, [ref, reflogs.head_ref(now.common_dir, git_dir)])
         if any(move.is_new_commit and move.commit in relevant for log in logs.values() for move in log):
             work.branches[ref] = ""
+
+
+def _note_proposed(work: Work, now: Branches, git_dir: str, covered: Covered) -> None:
+    """Track the pushed branches that were worked on in the holder's checkout, which may have left them since.
+
+    An unpushed branch may be an abandoned attempt, which would keep the claim from ending.
+    """
+    log = reflogs.of(now.common_dir, reflogs.head_ref(now.common_dir, git_dir))
+    visited, made = {move.commit for move in log}, {move.commit for move in log if move.is_new_commit}
+    for ref in now.lines.refs.values():
+        is_candidate = ref.name.startswith(LOCAL) and ref.commit in visited and not now.lines.of_ref(ref.name)
+        if is_candidate and now.pushed(ref.name) and made & _unmerged_commits(now, ref.name, ref.commit, covered):
+            work.branches.setdefault(ref.name, "")
+
+
+def _unmerged_commits(now: Branches, ref: str, tip: str, covered: Covered) -> set[str]:
+    """Return the commits of a branch that change claimed files, and that its base lacks."""
+    excluded = [f"^{base.commit}" for base in now.targets(now.bases_of(ref, tip), ref)]
+    commits = commit_logs.with_paths(now.common_dir, tip, *excluded) if excluded else []
+    return {commit.id for commit in commits if covered(commit.paths)}
 
 
 def note_commit(work: Work, now: Branches, ref: str, commit: str, covered: Covered) -> None:
@@ -180,6 +198,7 @@ def survey(work: Work, now: Branches, covered: Covered) -> Survey:
     for git_dir in sorted(work.git_dirs & now.heads.keys()):
         if not work.granted_on:
             work.granted_on, work.older_stashes = now.heads[git_dir], refs.stash(now.common_dir)
+            _note_proposed(work, now, git_dir, covered)
         _note_checkout(work, now, git_dir, covered)
     for local, pushed in work.branches.items():
         work.branches[local] = now.pushed(local) or pushed
