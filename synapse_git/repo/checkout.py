@@ -223,10 +223,11 @@ class Checkout:
             raise CheckoutError(f"the remotes of {self.root} belong to {names}. Choose one: {' or '.join(choices)}")
         return matching[0] if matching else None
 
-    def remotes(self, name: str = "") -> list[str]:
-        """Return all URLs of the repository's remotes, or only those of the remote ``name``."""
-        prefix = f"remote.{name}.url" if name else "remote."
-        return [url for key, urls in self.settings.items() if key.startswith(prefix) for url in git.lines(urls)]
+    def remotes(self, name: str = "", *, fetch_only: bool = False) -> list[str]:
+        """Return the URLs of all remotes, or of the remote ``name``. ``fetch_only`` leaves out each ``pushurl``."""
+        prefix = (f"remote.{name}.url", f"remote.{name}.pushurl") if name else "remote."
+        keys = (key for key in self.settings if key.startswith(prefix) and (key.endswith(".url") or not fetch_only))
+        return [url for key in keys for url in git.lines(self.settings[key])]
 
     def shares(self) -> bool:
         """Return true if a claim applies to all worktrees and machines of the project. Raises as `namespace` does."""

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 # The keys that `Config.settings` keeps.
 _CHECKOUT_SETTING_KEYS = re.compile(
-    r"core\.(ignorecase|precomposeunicode|hookspath)|synapse\..*|remote\..*\.url|merge\..*\.driver"
+    r"core\.(ignorecase|precomposeunicode|hookspath)|synapse\..*|remote\..*\.(push)?url|merge\..*\.driver"
 )
 _LIST = ("config", "-z", "--list", "--show-scope", "--show-origin")
 _MAX_CACHED = 1000

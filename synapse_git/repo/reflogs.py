@@ -107,6 +107,15 @@ def pushes(common_dir: str, limit: int = 2000) -> list[tuple[str, str]]:
     return found
 
 
+def creating_push(common_dir: str, ref: str) -> RefMove | None:
+    """Return the push by which this clone created the remote-tracking ``ref``, if any. Raises: CheckoutError."""
+    log = of(common_dir, ref)
+    # `git clone` writes no reflog for these refs. So a first entry may be an update, which has an earlier commit.
+    if log and log[-1].message == "update by push" and not git.commit_id(common_dir, f"{ref}@{{{len(log)}}}"):
+        return log[-1]
+    return None
+
+
 def head_ref(common_dir: str, git_dir: str) -> str:
     """Return the ref name under which any worktree can find the HEAD of ``git_dir``."""
     return "main-worktree/HEAD" if git_dir == common_dir else f"worktrees/{os.path.basename(git_dir)}/HEAD"

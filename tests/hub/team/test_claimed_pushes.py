@@ -1,11 +1,13 @@
 """A push to a long-lived branch, and `check --commits`, are compared with other machines' explicit claims."""
 
+import time
 from contextlib import contextmanager
 
 import pytest
 
 from synapse_git.client import hub_client
-from tests.hub.team.hosts import NAMESPACE, pair
+from synapse_git.repo import reflogs
+from tests.hub.team.hosts import NAMESPACE, origin, pair
 from tests.support.box import Box
 from tests.support.waiting import until
 
@@ -158,6 +160,82 @@ def test_main_can_be_promoted_but_an_old_branch_excuses_no_deletion(hosts):
     assert_refused(push(pusher))
 
 
+def test_a_new_long_lived_branch_excuses_only_its_later_changes(hosts):
+    holder, pusher = hosts
+    commit(pusher)
+    commit(pusher)
+    claim(holder)
+    assert_passes(push(pusher, "origin", "HEAD:refs/heads/release/1.0"))
+    assert_refused(push(pusher))
+    assert_refused(push(pusher, "origin", "HEAD~:main"))
+    commit(pusher, "echo more >>src/b.py")
+    assert_passes(push(pusher, "origin", "HEAD:release/1.0"))
+    assert_refused(push(pusher))
+    holder.done("git", "pull", "-q", "origin", "release/1.0", agent="ana", env=OVERRIDE)
+    commit(holder, agent="ana")
+    holder.done("git", "push", "-q", "origin", "HEAD:release/1.0", agent="ana")
+    pusher.done("git", "fetch", "-q")
+    assert_passes(push(pusher, "origin", "origin/release/1.0:main"))
+
+
+def test_a_branch_that_was_created_before_the_claim_can_be_promoted(hosts):
+    holder, pusher = hosts
+    commit(pusher)
+    an_hour_ago = {"GIT_COMMITTER_DATE": f"{int(time.time()) - 3600} +0000"}
+    assert_passes(push(pusher, "origin", "HEAD:refs/heads/staging", env=an_hour_ago))
+    claim(holder)
+    assert_passes(push(pusher))
+
+
+def test_an_earlier_commit_of_main_can_be_promoted_but_main_cannot_go_back(hosts):
+    holder, pusher = hosts
+    assert_passes(push(pusher, "origin", "main:production"))
+    for _ in range(3):
+        commit(pusher)
+    assert_passes(push(pusher))
+    claim(holder)
+    assert_passes(push(pusher, "origin", "main~2:production"))
+    assert_passes(push(pusher, "origin", "main~:production"))
+    assert_refused(push(pusher, "--force", "origin", "main~2:main"))
+
+
+def test_the_first_push_after_a_clone_creates_no_branch(box):
+    box.done("git", "clone", "-q", origin(box), clone := box.home / "clone")
+    box.done("sh", "-c", "git commit -q --allow-empty -m x && git push -q origin main main:staging", cwd=clone)
+    assert not reflogs.creating_push(f"{clone}/.git", "refs/remotes/origin/main")
+    assert reflogs.creating_push(f"{clone}/.git", "refs/remotes/origin/staging")
+
+
+def test_a_remote_that_only_pushes_to_the_teams_repository_counts(hosts, tmp_path):
+    holder, pusher = hosts
+    url, mirror = url_of(pusher), tmp_path / "mirror.git"
+    pusher.done("git", "clone", "-q", "--bare", url, mirror)
+    commit(pusher)
+    claim(holder)
+    with configured(pusher, "remote.origin.pushurl", mirror):
+        assert_passes(push(pusher, mirror, "main"))
+    with configured(pusher, "remote.origin.pushurl", url):
+        pusher.done("git", "remote", "set-url", "origin", mirror)
+        pushed = push(pusher)
+        pusher.done("git", "remote", "set-url", "origin", url)
+    assert_refused(pushed)
+
+
+def test_the_report_has_a_pushed_branch_that_the_holder_left_before_claiming(hosts):
+    """Her abandoned attempt is no part of the work."""
+    owner, holder = hosts
+    for branch in ("attempt", "left"):
+        holder.done("git", "checkout", "-qB", branch, "main")
+        commit(holder, f"echo {branch} >>src/a.py", agent="ana")
+    holder.done("git", "push", "-qu", "origin", "left", agent="ana")
+    holder.done("git", "checkout", "-q", "main")
+    claim(holder)
+    until(lambda: hub_client.claims(owner.env, namespace=NAMESPACE)[0]["report"]["files"])
+    assert not hub_client.claims(owner.env, namespace=NAMESPACE)[0]["report"]["has_further_work"]
+    owner.done("git", "fetch", "-q")
+    assert_passes(owner.synapse("check", "--commits", "origin/main..origin/left"))
+
+
 @pytest.mark.parametrize("value", ["warn", "off"])
 def test_an_explicit_setting_keeps_its_meaning(hosts, value):
     holder, pusher = hosts
@@ -238,9 +316,12 @@ def test_without_the_owner_a_known_claim_refuses_and_no_range_passes(team):
     commit(member, "echo more >>src/b.py")
     commit(member)
     claim(owner)
-    assert_refused(push(member))
+    assert_refused(refused := push(member))
+    assert "send --to" in refused.err
     owner.done("synapse-git", "hub", "stop")
     assert member.synapse("check", "--commits", "HEAD..HEAD").code > 1
-    assert_refused(push(member))
+    for name in ("bob", ""):
+        assert_refused(refused := member.git("push", "-q", "origin", "HEAD:main", agent=name))
+        assert "send --to" not in refused.err and "--force" not in refused.err
     assert_passes(free := push(member, "origin", "HEAD~:main"))
     assert "was not checked" in free.err
