@@ -26,7 +26,7 @@ RANDOM_SUITES = (
     "tests/changes/undo/test_random_moves.py",
 )
 # These files build a hub from internal parts whose names change, so the release runs with its own versions of them.
-_WIRING = ("tests/conftest.py", "tests/changes/in_process.py")
+_WIRING = ("tests/conftest.py", "tests/changes/in_process.py", "tests/changes/recorded.py")
 _CHECKOUT = Path(__file__).parents[2]
 
 
