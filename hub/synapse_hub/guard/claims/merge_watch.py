@@ -116,7 +116,8 @@ class MergeWatch:
                 if claim.key in taken_here or is_holder or not agent_names.is_session(claim.owner):
                     self._watched[claim.key].noted.append((here.git_dir, ref, commit))
                 self._watched[claim.key].stamp = None
-                if commit:
+                # The commit may be merged before the next poll. A mere report can wait for that poll.
+                if commit and _ends_at_merge(claim, here):
                     in_thread(self.poll, claim.namespace)
 
     def before_check(self, directory: str) -> None:
