@@ -28,6 +28,7 @@ from synapse_git.repo import (
     git,
     operations,
     pushed_branches,
+    ref_lists,
     reflogs,
     refs,
     team_remotes,
@@ -96,6 +97,7 @@ class Branches:
         self.heads = {git_dir: head_of(git_dir) for git_dir in all_git_dirs(here.common_dir)}
         self.diff = cache(partial(file_versions.changed, git.offline(here.common_dir)))
         self.contains = cache(partial(ancestry.contains, here.common_dir, if_missing=False))
+        self.has_changes = cache(partial(merged_branches.has_changes_of, here.common_dir))
         self._lacking = cache(self._find_lacking)
         self._pushes = cache(partial(reflogs.pushes, here.common_dir))
         self._teams_remotes = team_remotes.names(here, self.lines)
@@ -124,6 +126,12 @@ class Branches:
         # `git push origin HEAD:other-name` sets no upstream. Only the reflog of the remote branch shows that push.
         copies = (FETCHED + name.removeprefix(FETCHED) for name, commit in self._pushes() if commit == self.tip(ref))
         return next((name for name in copies if not self.lines.of_ref(name)), "")
+
+    def own_with(self, commit: str) -> list[str]:
+        """List the branches that contain ``commit``: the local ones, and the remote ones that this clone has pushed."""
+        pushed = {FETCHED + name.removeprefix(FETCHED) for name, _ in self._pushes()}
+        found = ref_lists.tips(self.common_dir, LOCAL, FETCHED, containing=[commit])
+        return [ref for ref in found if ref.startswith(LOCAL) or ref in pushed]
 
     def unmerged(self, ref: str, change: BranchWork, covered: Covered) -> Unmerged | None:
         """Compare the work of ``ref`` with its base. Return None if there is no base to compare with."""
@@ -183,10 +191,19 @@ def _unmerged_commits(now: Branches, ref: str, tip: str, covered: Covered) -> se
     return {commit.id for commit in commits if covered(commit.paths)}
 
 
+def _note_moved(work: Work, now: Branches, ref: str, commit: str) -> None:
+    """If ``commit`` has left ``ref``, track the branches that still have it, as after `git branch later; git reset`."""
+    tip = now.tip(ref)
+    if not tip or not now.has_changes(tip, commit):
+        for other in set(now.own_with(commit)).difference(work.branches.values()):
+            work.branches.setdefault(other, "")
+
+
 def note_commit(work: Work, now: Branches, ref: str, commit: str, covered: Covered) -> None:
     """Track the branch on which the holder has just made ``commit``, if that changes a claimed file."""
     if commit and (files := covered(commit_logs.paths(now.common_dir, commit, ancestors=False))):
         work.branches.setdefault(ref, "")
+        _note_moved(work, now, ref, commit)
         change = BranchWork(now.bases_of(ref, commit), f"{commit}^", commit, frozenset(files))
         # A script may commit and merge at once, so that `survey` never sees the commit unmerged.
         if any(now.contains(base.commit, commit) for base in now.targets(change.bases, ref)):
@@ -200,6 +217,10 @@ def survey(work: Work, now: Branches, covered: Covered) -> Survey:
             work.granted_on, work.older_stashes = now.heads[git_dir], refs.stash(now.common_dir)
             _note_proposed(work, now, git_dir, covered)
         _note_checkout(work, now, git_dir, covered)
+    for ref, change in work.changes.items():
+        # The work of a deleted branch stays in `Work.changes`.
+        if now.tip(ref):
+            _note_moved(work, now, ref, change.tip)
     for local, pushed in work.branches.items():
         work.branches[local] = now.pushed(local) or pushed
         for ref in (local, work.branches[local]):
@@ -236,9 +257,9 @@ def _remember(work: Work, now: Branches, ref: str, change: BranchWork, covered: 
 def _replaces(work: Work, now: Branches, other: str, ref: str) -> bool:
     """Return true if the work of ``ref`` goes on in ``other``, so that only the merge of ``other`` matters."""
     tip = work.changes[ref].tip
-    # A reviewer may have corrected the holder's lines on the pushed branch.
+    # A reviewer may have rebased the pushed branch, and corrected the holder's lines there.
     if other == work.branches.get(ref):
-        return now.contains(work.changes[other].tip, tip)
+        return now.has_changes(work.changes[other].tip, tip)
     # Without a team, work is done once it is merged into the local main. That need not be pushed.
     if not now.is_in_team and now.lines.of_ref(ref):
         return not now.lines.of_ref(other)
