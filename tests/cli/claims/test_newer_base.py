@@ -185,6 +185,8 @@ def test_a_woken_agent_is_told_to_merge_and_not_to_fetch(team):
     ana.done("git", "switch", "-qc", "login")
     push(ana, "src/a.py", "new\n")
     ana.done("git", "push", "-q", "origin", "HEAD:main")
+    # Ana's hub may end the claim before the wait has had a reason to fetch.
+    bob.done("git", "fetch", "-q")
     woken = bob.run(*as_agent, "100")
     assert woken.code == 0 and "first merge that branch" in woken.err and "git fetch" not in woken.err
     assert "or rebase" not in woken.err

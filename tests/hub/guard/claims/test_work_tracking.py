@@ -76,7 +76,7 @@ def test_a_colleagues_branch_at_the_same_commit_is_not_the_pushed_branch(clones)
 
 
 def test_a_name_that_is_not_utf_8_is_tracked(clones):
-    forge, holder, _ = clones
+    _, holder, _ = clones
     blob = holder.sh("git rev-parse HEAD:other.txt").strip()
     holder.sh(f"git update-index --add --cacheinfo 100644 {blob} \"$(printf 'src/\\377')\" && git commit -qm new")
     holder.sh(PUSH)
@@ -163,9 +163,7 @@ def test_a_renamed_and_amended_branch_is_followed(clones):
     forge, holder, _ = clones
     holder.change(10)
     holder.look()
-    holder.sh(
-        f"git branch -m better && git checkout -q main src && echo new >>src/a.txt && git commit -qa --amend -m x"
-    )
+    holder.sh("git branch -m better && git checkout -q main src && echo new >>src/a.txt && git commit -qa --amend -m x")
     holder.sh(PUSH)
     holder.look()
     squash(forge, holder, "better")
