@@ -48,7 +48,8 @@ def _draft(work: Work, choice: Choice) -> Draft:
     """Decide what each file becomes, and list the changes that stay. The result is not checked yet."""
     draft = _follow_and_decide(work, choice)
     if choice.turns:
-        draft = _without_half_renames(work, choice, draft)
+        if not choice.request.committed:
+            draft = _without_half_renames(work, choice, draft)
         draft = replace(draft, left=_left_of_turns(work, choice, draft))
         draft = ignored_files.added_to(work, choice.turns, choice.request.pathspecs, draft)
     return replace(draft, left=[*choice.left, *draft.left])
@@ -57,8 +58,8 @@ def _draft(work: Work, choice: Choice) -> Draft:
 def _without_half_renames(work: Work, choice: Choice, draft: Draft) -> Draft:
     """Keep each file that the turns have renamed, if the draft deletes it and does not restore its old name.
 
-    Say a turn edits a.py, commits it, and runs `mv a.py b.py`. The undo does not follow the file across that commit, so
-    b.py looks like a file that the turn has created.
+    Say a turn edits a.py, commits it, and runs `mv a.py b.py`. Without ``--committed``, the undo does not follow the
+    file across that commit, so b.py looks like a file that the turn has created.
     """
     deleted = {path for path, trail in choice.trails.items() if not trail.own[-1].after.mode} - draft.steps.keys()
     halves = []

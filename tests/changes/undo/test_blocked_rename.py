@@ -44,7 +44,19 @@ def test_a_file_renamed_after_a_commit_is_not_deleted(renamed_after_commit, path
     assert repo.read("new") == numbered().replace("line 3", "ana's")
 
 
-def test_a_file_renamed_after_a_commit_gets_its_name_back_with_the_committed_changes(renamed_after_commit):
+@pytest.mark.parametrize("paths", [[], ["new"]])
+def test_a_file_renamed_after_a_commit_gets_its_name_back_with_the_committed_changes(renamed_after_commit, paths):
     repo = renamed_after_commit
-    repo.undo("ana", last=True, committed=True)
+    repo.undo("ana", "created", last=True)
+    repo.undo("ana", *paths, last=True, committed=True)
     assert (repo.status(), repo.read("old")) == ([" M old"], numbered())
+
+
+def test_a_file_that_the_turns_created_committed_and_renamed_goes_with_the_committed_changes(box):
+    repo = Recorded(box, {"other": numbered()})
+    repo.begin_turn("ana")
+    repo.write("ana", "old", "first\nsecond\n")
+    repo.run("ana", "git add old && git commit -qm add")
+    repo.run("ana", "mv old new")
+    repo.undo("ana", last=True, committed=True)
+    assert repo.status() == [" D old"]
