@@ -17,7 +17,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from synapse_git import __version__
-from synapse_git.base import deadlines, files, processes, trusted_programs
+from synapse_git.base import deadlines, files, polling, processes, trusted_programs
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, MAX_SOCKET_PATH_BYTES, RESTART_HUB
 from synapse_git.base.errors import HubUnreachable
 
@@ -301,11 +301,6 @@ def retire(env: Mapping[str, str], version: str, pid: int, patience_s: float = C
 
 def end(pid: int, number: int, patience_s: float = CLIENT_DEADLINE_SECONDS) -> bool:
     """Send the signal ``number`` to ``pid``, and return true if the process exits within ``patience_s``."""
-    deadline = time.monotonic() + patience_s
     with suppress(ProcessLookupError):
         os.kill(pid, number)
-    while processes.look_up(pid):
-        if time.monotonic() > deadline:
-            return False
-        time.sleep(0.02)
-    return True
+    return polling.wait_until(lambda: not processes.look_up(pid), patience_s, 0.02)

@@ -6,10 +6,10 @@ the machine joins or leaves a team. A waiting command must then ask in the new p
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from synapse_git.base import polling
 from synapse_git.base.errors import CheckoutError
 from synapse_git.client.worktree_registry import WorktreeRegistry
 from synapse_git.repo import checkout
@@ -63,12 +63,7 @@ class CurrentProject:
 
         If the reason suggests that a `team leave` is in progress, wait briefly for the change.
         """
-        deadline = time.monotonic() + _LEAVING_S
-        while not self.has_changed():
-            if reason not in _LEAVING_REFUSALS or time.monotonic() > deadline:
-                return False
-            time.sleep(_POLL_S)
-        return True
+        return polling.wait_until(self.has_changed, _LEAVING_S if reason in _LEAVING_REFUSALS else 0, _POLL_S)
 
     def _reopen(self) -> checkout.Checkout:
         return checkout.find(self._caller.checkout.root, self._caller.env)

@@ -112,10 +112,7 @@ def is_linked_worktree(root: str) -> bool:
 
 def lock_reason(git_dir: str) -> str:
     """Return the reason with which a linked worktree is locked; '' if it has no lock, or no reason was given."""
-    try:
-        return os.fsdecode(files.read(git_dir + "/locked", _MAX_RECORD_BYTES)).strip()
-    except OSError:
-        return ""
+    return os.fsdecode(files.read_or_empty(git_dir + "/locked", _MAX_RECORD_BYTES)).strip()
 
 
 def branch(git_dir: str) -> str:

@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import lru_cache
 from typing import NamedTuple
 
-from synapse_git.base import files
+from synapse_git.base import files, layout
 from synapse_git.base.layout import common_dir as common_dir
 from synapse_git.repo import git
 
@@ -79,7 +79,7 @@ def branch(git_dir: str) -> str:
     if uses_reftable(git_dir):
         target = _ask(git_dir, "symbolic-ref", "--quiet", "HEAD").removesuffix("\n")
     else:
-        target = _first_line(git_dir + "/HEAD").removeprefix("ref: ")
+        target = layout.first_line(git_dir + "/HEAD").removeprefix("ref: ")
     return target.removeprefix(_BRANCHES) if target.startswith(_BRANCHES) else ""
 
 
@@ -88,12 +88,12 @@ def head(git_dir: str) -> str:
     if uses_reftable(git_dir):
         return _root_refs(git_dir).get("HEAD", "")
     shared = common_dir(git_dir)
-    value = _first_line(git_dir + "/HEAD")
+    value = layout.first_line(git_dir + "/HEAD")
     for _ in range(5):  # Git's limit on symbolic refs
         if not value.startswith("ref: "):
             return value
         name = value.removeprefix("ref: ")
-        value = _first_line(f"{shared}/{name}") or _packed_ref(shared, name)
+        value = layout.first_line(f"{shared}/{name}") or _packed_ref(shared, name)
     return ""
 
 
@@ -143,7 +143,7 @@ def stash_stamp(shared_dir: str) -> tuple[object, ...]:
 def pseudo_ref(git_dir: str, name: str) -> str:
     """Return the object that a ref such as MERGE_HEAD, CHERRY_PICK_HEAD or AUTO_MERGE names, or '' if absent."""
     if name in _ALWAYS_FILES or not uses_reftable(git_dir):
-        return _first_line(f"{git_dir}/{name}").partition("\t")[0]
+        return layout.first_line(f"{git_dir}/{name}").partition("\t")[0]
     return _root_refs(git_dir).get(name, "")
 
 
@@ -198,12 +198,6 @@ def _content(path: str) -> bytes:
     with suppress(OSError):
         return files.read(path, min(os.stat(path).st_size + _MAX_LINE_BYTES, _MAX_FILE_BYTES))
     return b""
-
-
-def _first_line(path: str) -> str:
-    with suppress(OSError):
-        return os.fsdecode(files.read(path, _MAX_LINE_BYTES).partition(b"\n")[0].removesuffix(b"\r"))
-    return ""
 
 
 def _file_stamp(path: str) -> tuple[int, ...]:

@@ -8,6 +8,8 @@ from __future__ import annotations
 import sys
 import time
 
+from synapse_git.base import polling
+
 # Linux's CLOCK_REALTIME_COARSE, which the time module does not name.
 _COARSE_CLOCK = 5
 _MAX_LAG_S = 0.005
@@ -16,6 +18,4 @@ _POLL_S = 0.0003
 
 def wait_until_past(at: float) -> None:
     """Wait until a new write would get a timestamp later than the Unix time ``at``."""
-    give_up_at = time.monotonic() + _MAX_LAG_S
-    while time.monotonic() < give_up_at and not (sys.platform == "linux" and time.clock_gettime(_COARSE_CLOCK) > at):
-        time.sleep(_POLL_S)
+    polling.wait_until(lambda: sys.platform == "linux" and time.clock_gettime(_COARSE_CLOCK) > at, _MAX_LAG_S, _POLL_S)

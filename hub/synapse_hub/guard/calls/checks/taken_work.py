@@ -7,11 +7,11 @@ The exit status does not tell: a command line may fail after its `git reset`, or
 from __future__ import annotations
 
 import os
-import time
 from collections.abc import Callable, Collection, Mapping
 from functools import partial
+from itertools import starmap
 
-from synapse_git.base import processes
+from synapse_git.base import polling, processes
 from synapse_git.repo import commit_lists, ref_lists, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.line_authors import git_operation
@@ -134,9 +134,5 @@ def _exited(starts: Mapping[int, str]) -> set[str]:
 
     ``starts`` maps each PID to the start time of its process.
     """
-    deadline = time.monotonic() + _EXIT_WAIT_S
-    while True:
-        exited = {str(pid) for pid, start in starts.items() if not processes.is_running(pid, start)}
-        if len(exited) == len(starts) or time.monotonic() > deadline:
-            return exited
-        time.sleep(_POLL_S)
+    polling.wait_until(lambda: not any(starmap(processes.is_running, starts.items())), _EXIT_WAIT_S, _POLL_S)
+    return {str(pid) for pid, start in starts.items() if not processes.is_running(pid, start)}
