@@ -35,7 +35,7 @@ _COMMANDS = (
     "synapse-git: You are {agent}. For when the user asks, `synapse-git` has `diff [NAME]`, `turns`, "
     "`undo [N] [--committed] [-- PATH[:LINE]]` (turn N, or the newest), `redo`, `recover [PATH]` (lost work), "
     "`commit -m TEXT [--turn N] [--no-corrections]` (your lines, as the user corrected them) and "
-    "`claim PATH... --note WHY [--until-merged]` (only if asked to keep others out; run it before you edit)."
+    "`claim PATH... --note WHY [--until-merged]` (only if asked to keep others out; claim before editing)."
 )
 # These commands are complete, so that a model needs no --help.
 _BESIDE_OTHERS = """\
