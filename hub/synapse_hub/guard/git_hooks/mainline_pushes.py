@@ -62,6 +62,9 @@ def not_promoted(
         # An old release branch lacks every newer file. So a deletion passes only if that branch has made it too.
         # The push may also bring only the earlier commits of that branch, such as those up to a tag.
         for end in {other.commit, ancestry.merge_base(here.root, update.new, other.commit)}:
-            if files and end and (fork := ancestry.merge_base(here.root, start, end)):
+            # Commits that the pushed branch had already are no promotion: a forced push goes back to them.
+            if not files or not end or ancestry.contains(here.root, update.old, end):
+                continue
+            if fork := ancestry.merge_base(here.root, start, end):
                 files -= set(file_versions.changed(here.root, fork, end))
     return sorted(files)
