@@ -3,6 +3,7 @@
 import os
 import signal
 import subprocess
+from functools import partial
 
 import pytest
 
@@ -18,7 +19,9 @@ def interrupted(box, words, number, status=0):
     """Send the signal to the process group, as a terminal does. The command then exits with ``status``."""
     script = f"trap 'exit {status}' INT TERM HUP; echo ready; while :; do sleep 0.05; done"
     line = [PROGRAMS / "synapse-git", *words, "sh", "-c", script]
-    with subprocess.Popen(line, cwd=box.cwd, env=box.env, stdout=subprocess.PIPE, start_new_session=True) as process:
+    # Under `nohup`, the command would inherit that SIGHUP is ignored, and never end.
+    options = {"start_new_session": True, "preexec_fn": partial(signal.signal, signal.SIGHUP, signal.SIG_DFL)}
+    with subprocess.Popen(line, cwd=box.cwd, env=box.env, stdout=subprocess.PIPE, **options) as process:
         assert process.stdout.readline() == b"ready\n"
         os.killpg(process.pid, number)
         return process.wait(30)
