@@ -44,7 +44,10 @@ def test_a_file_that_a_pop_leaves_on_a_branch_without_it_is_not_all_the_stashers
         box.cwd = repo.parent / "other"
     else:
         box.done("git", "checkout", "-q", "without")
+    # Let the hub record the branch's files first, and the pop before the reset. The user's commands run no tool hooks.
+    box.synapse("diff")
     assert "modify/delete" in box.run("git", "stash", "pop").text
+    box.synapse("diff")
     box.done("git", "reset", "-q")
     [row] = box.synapse("diff", agent.name, "--json").json()["writers"]
     assert [file["others"] for file in row["files"]] == [["you"]]
