@@ -110,9 +110,8 @@ def _write(path: str, anchor: Anchor) -> None:
 
 def _read(path: str) -> Anchor | None:
     try:
-        with open(path, "rb") as file:
-            return msgspec.json.decode(file.read(), type=Anchor)
-    except (OSError, msgspec.MsgspecError):
+        return msgspec.json.decode(files.read_or_empty(path), type=Anchor)
+    except msgspec.MsgspecError:
         return None
 
 
@@ -137,5 +136,4 @@ def boot_id() -> str:
                 "kern.bootsessionuuid cannot be read, as in a sandbox. Start the hub outside: synapse-git hub start"
             ) from error
     else:
-        with open("/proc/sys/kernel/random/boot_id", encoding="ascii") as file:
-            return file.read().strip()
+        return files.read("/proc/sys/kernel/random/boot_id", 256).decode("ascii").strip()

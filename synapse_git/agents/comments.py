@@ -122,8 +122,7 @@ class Unread:
     @contextmanager
     def locked(self) -> Iterator[None]:
         """Lock the agent's comments. Hold this lock around `read` and `write`."""
-        os.makedirs(os.path.dirname(self.folder), mode=0o700, exist_ok=True)
-        os.makedirs(self.folder, mode=0o700, exist_ok=True)
+        files.make_private_folder(self.folder)
         with files.locked(self.folder, _LOCK_TIMEOUT_S):
             yield
 

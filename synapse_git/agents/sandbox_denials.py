@@ -12,7 +12,7 @@ from fnmatch import fnmatchcase
 from typing import Any, NamedTuple
 
 from synapse_git.agents.programs.claude import PROGRAM
-from synapse_git.base import hub_process, layout, versioned_files
+from synapse_git.base import hub_process, layout, nested_values, versioned_files
 
 _MAX_BYTES = 4 << 20
 
@@ -52,7 +52,7 @@ def read(root: str, env: Mapping[str, str]) -> tuple[list[str], list[str]]:
     for file in settings_files(root, env):
         # Like Claude Code, ignore a file that is not valid JSON.
         document = versioned_files.read_object(file.path, _MAX_BYTES)
-        if (enabled := _value(document, "sandbox", "enabled")) is not None:
+        if (enabled := nested_values.get(document, "sandbox", "enabled")) is not None:
             is_on = enabled is True
         for path, is_denied in _rules(document, file, hub_process.home(env)):
             patterns = denied if is_denied else allowed
@@ -69,7 +69,7 @@ def _rules(document: object, file: SettingsFile, home: str) -> Iterator[tuple[st
         return os.path.normpath(os.path.join(glob.escape(start), path))
 
     hidden = _list(document, "sandbox", "filesystem", "denyRead")
-    hidden += [_value(entry, "path") for entry in _list(document, "sandbox", "credentials", "files")]
+    hidden += [nested_values.get(entry, "path") for entry in _list(document, "sandbox", "credentials", "files")]
     for paths, is_denied in ((hidden, True), (_list(document, "sandbox", "filesystem", "allowRead"), False)):
         yield from ((absolute(path, file.base), is_denied) for path in paths if _is_path(path))
     # The sandbox also obeys the permission rules. There, only `//` starts an absolute path, and a single `/` starts at
@@ -101,14 +101,8 @@ def _within(root: str, pattern: str) -> str:
     return "" if set(parts) <= {"*", "**"} else "/" + "/".join(parts)
 
 
-def _value(document: object, *keys: str) -> object:
-    for key in keys:
-        document = document.get(key) if isinstance(document, dict) else None
-    return document
-
-
 def _list(document: object, *keys: str) -> list[Any]:
-    value = _value(document, *keys)
+    value = nested_values.get(document, *keys)
     return [*value] if isinstance(value, list) else []
 
 

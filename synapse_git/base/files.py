@@ -10,7 +10,7 @@ import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from typing import BinaryIO
+from typing import AnyStr, BinaryIO
 
 Stamp = tuple[int, ...]
 
@@ -36,15 +36,20 @@ def read(path: str, most: int) -> bytes:
         os.close(descriptor)
 
 
-def read_or_empty(path: str, most: int = sys.maxsize) -> bytes:
-    """Return the file's content, up to ``most`` bytes, or b'' if it is missing or cannot be read."""
+def read_or_none(path: str, most: int) -> bytes | None:
+    """Return the file's content, up to ``most`` bytes, or None if it is missing or cannot be read."""
     try:
         return read(path, most)
     except OSError:
-        return b""
+        return None
 
 
-def names_in(directory: str) -> list[str]:
+def read_or_empty(path: str, most: int = sys.maxsize) -> bytes:
+    """Return the file's content, up to ``most`` bytes, or b'' if it is missing or cannot be read."""
+    return read_or_none(path, most) or b""
+
+
+def names_in(directory: AnyStr) -> list[AnyStr]:
     """List the entries of ``directory`` in no particular order. Return [] if it is missing or cannot be read."""
     try:
         return os.listdir(directory)
@@ -57,7 +62,7 @@ def open_file(full: str) -> BinaryIO:
     return open(os.open(full, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC), "rb")
 
 
-def stat_or_none(path: str, *, follow_symlinks: bool = True) -> os.stat_result | None:
+def stat_or_none(path: str | bytes, *, follow_symlinks: bool = True) -> os.stat_result | None:
     """Return what `os.stat` says about ``path``, or None if it is missing or cannot be reached."""
     try:
         return os.stat(path, follow_symlinks=follow_symlinks)
@@ -91,13 +96,21 @@ def stamp(path: str) -> Stamp:
     return (status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns) if status else ()
 
 
-def make_folder(path: str) -> None:
+def make_folder(path: str | bytes, mode: int = 0o777) -> None:
     """Create the directory ``path`` unless it exists.
 
     Missing parents are deliberately not created, so that we never recreate a repository that somebody has deleted.
     """
     with suppress(FileExistsError):
-        os.mkdir(path)
+        os.mkdir(path, mode)
+
+
+def make_private_folder(path: str) -> str:
+    """Create ``path`` and its parent, where missing, so that only this user can enter them. Return ``path``."""
+    # `os.makedirs` gives the mode only to the last directory.
+    for directory in (os.path.dirname(path), path):
+        os.makedirs(directory, mode=0o700, exist_ok=True)
+    return path
 
 
 def private(path: str, flags: int) -> int:
@@ -165,6 +178,12 @@ def write(path: str, content: bytes, mode: int, *, sync: bool = True) -> bool:
             os.fsync(file.fileno())
     os.rename(draft, path)
     return True
+
+
+def unlink_if_present(path: str) -> None:
+    """Delete the file at ``path``. It is no error if the file is missing. Raises: OSError."""
+    with suppress(FileNotFoundError):
+        os.unlink(path)
 
 
 def remove(path: str) -> None:

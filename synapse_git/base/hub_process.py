@@ -42,25 +42,18 @@ def state_dir(env: Mapping[str, str]) -> str:
 
     XDG_STATE_HOME in ``env`` can select a different hub from the one that this process would use itself.
     """
-    return (
-        _from_variable(env, "XDG_STATE_HOME")
-        or _linux_default("XDG_STATE_HOME", ".local/state")
-        or _platform_dirs().user_state_dir
-    )
+    return _xdg_dir(env, "XDG_STATE_HOME", ".local/state") or _platform_dirs().user_state_dir
 
 
 def data_dir(env: Mapping[str, str]) -> str:
     """Return the directory for installed files, such as the hooks of repositories that set ``core.hooksPath``."""
-    return (
-        _from_variable(env, "XDG_DATA_HOME")
-        or _linux_default("XDG_DATA_HOME", ".local/share")
-        or _platform_dirs().user_data_dir
-    )
+    return _xdg_dir(env, "XDG_DATA_HOME", ".local/share") or _platform_dirs().user_data_dir
 
 
-def _from_variable(env: Mapping[str, str], variable: str) -> str:
+def _xdg_dir(env: Mapping[str, str], variable: str, default: str) -> str:
+    """Return our directory under an XDG base directory, or '' if only `platformdirs` can find it."""
     chosen = env.get(variable, "")
-    return f"{chosen.rstrip('/')}/{APP}" if chosen.startswith("/") else ""
+    return f"{chosen.rstrip('/')}/{APP}" if chosen.startswith("/") else _linux_default(variable, default)
 
 
 def _linux_default(variable: str, default: str) -> str:

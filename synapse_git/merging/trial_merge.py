@@ -13,6 +13,7 @@ import sys
 import tempfile
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from pathlib import Path
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths
@@ -236,8 +237,7 @@ class Merger:
         return next(self.read([name]))
 
     def _write(self, name: str, text: str) -> None:
-        with open(f"{self._scratch}/{name}", "w", encoding="ascii") as file:
-            file.write(text)
+        Path(self._scratch, name).write_text(text, encoding="ascii")
 
     def _start(self, command: Sequence[str], input_chunks: Iterable[bytes]) -> git.GitProcess:
         with tempfile.TemporaryFile(dir=self._scratch) as file:

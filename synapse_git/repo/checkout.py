@@ -454,11 +454,8 @@ def work_tree(git_dir: str, env: Mapping[str, str]) -> str:
 def _is_bare(git_dir: str) -> bool:
     """Return true if ``core.bare`` is set in the way that `git clone --bare` writes it."""
     # With sparse worktrees, Git moves the setting to `config.worktree`.
-    for name in ("config", "config.worktree"):
-        with suppress(OSError):
-            if _BARE.search(files.read(f"{git_dir}/{name}", _MAX_CONFIG_BYTES)):
-                return True
-    return False
+    paths = (f"{git_dir}/config", f"{git_dir}/config.worktree")
+    return any(_BARE.search(files.read_or_empty(path, _MAX_CONFIG_BYTES)) for path in paths)
 
 
 def _configured_work_tree(git_dir: str, env: Mapping[str, str]) -> str:

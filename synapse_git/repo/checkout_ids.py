@@ -104,8 +104,7 @@ def _write(path: str, text: bytes, *, exclusive: bool = False) -> None:
             os.fsync(file.fileno())
         with suppress(FileExistsError):
             (os.link if exclusive else os.replace)(draft, path)
-        with suppress(FileNotFoundError):
-            os.unlink(draft)
+        files.unlink_if_present(draft)
     except OSError as error:
         fix = texts.outside_sandbox() if texts.is_in_codex() else "Make the git dir writable"
         raise CheckoutError(f"cannot write {path}: {error.strerror}. {fix}") from error

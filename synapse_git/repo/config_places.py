@@ -103,9 +103,7 @@ def record_file(env: Mapping[str, str]) -> str:
 
 
 def _store(env: Mapping[str, str], root: str, places: Places, tables: Iterable[str]) -> None:
-    folder = os.path.dirname(record_file(env))
-    for path in (os.path.dirname(folder), folder):
-        os.makedirs(path, mode=0o700, exist_ok=True)
+    folder = files.make_private_folder(os.path.dirname(record_file(env)))
     with files.locked(folder):
         document = dict(_stored(env))
         for table in tables:

@@ -95,6 +95,11 @@ def scrubbed(env: Mapping[str, str]) -> dict[str, str]:
     return clean
 
 
+def env_for(git_dir: str) -> dict[str, str]:
+    """Return this process's environment, `scrubbed`, for a Git process that works on ``git_dir``."""
+    return scrubbed(os.environ) | {"GIT_DIR": git_dir}
+
+
 def in_directory(directory: str, env: Mapping[str, str]) -> Mapping[str, str]:
     """Return the environment for a Git process that starts in ``directory``.
 

@@ -57,7 +57,4 @@ def content(common_dir: str, pointer: bytes, most: int) -> bytes | None:
     oid = match[1].decode()
     configured = git_config.cached(common_dir).last("lfs.storage")
     storage = os.path.join(common_dir, (configured and configured.value) or "lfs")
-    try:
-        return files.read(f"{storage}/objects/{oid[:2]}/{oid[2:4]}/{oid}", most)
-    except OSError:
-        return None
+    return files.read_or_none(f"{storage}/objects/{oid[:2]}/{oid[2:4]}/{oid}", most)

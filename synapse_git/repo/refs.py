@@ -201,7 +201,5 @@ def _content(path: str) -> bytes:
 
 
 def _file_stamp(path: str) -> tuple[int, ...]:
-    with suppress(OSError):
-        found = os.stat(path)
-        return found.st_ino, found.st_size, found.st_mtime_ns
-    return ()
+    found = files.stat_or_none(path)
+    return (found.st_ino, found.st_size, found.st_mtime_ns) if found else ()

@@ -14,7 +14,7 @@ import os
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 
-from synapse_git.base import hub_process, layout
+from synapse_git.base import files, hub_process, layout
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.versioned_files import Format
 from synapse_git.repo import checkout_ids
@@ -64,6 +64,4 @@ def _folder(env: Mapping[str, str]) -> str:
 
 
 def _make_folder(env: Mapping[str, str]) -> str:
-    for path in (hub_process.state_dir(env), _folder(env)):
-        os.makedirs(path, mode=0o700, exist_ok=True)
-    return _folder(env)
+    return files.make_private_folder(_folder(env))

@@ -13,6 +13,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from synapse_git.agents.agent_program import AgentProgram, Entry
+from synapse_git.base import nested_values
 from synapse_hooks.agents import json_hooks
 from synapse_hooks.agents.json_hooks import JsonHooks
 
@@ -97,9 +98,7 @@ class _SettingsFiles:
     def effective(self, files: Sequence[str], *keys: str) -> tuple[str, Any]:
         """Return the last of ``files`` that sets the nested key, and its value. Return '' and None if none does."""
         for file in reversed(files):
-            value = self._parsed(file)
-            for key in keys:
-                value = value.get(key) if isinstance(value, dict) else None
+            value = nested_values.get(self._parsed(file), *keys)
             if value is not None:
                 return file, value
         return "", None

@@ -173,10 +173,8 @@ def _is_tracked(path: str) -> bool:
 
 def _names_our_hook(path: str) -> bool:
     """Return true if a file that we cannot parse may hold one of our hooks. Each of them mentions the launcher."""
-    try:
-        return f"synapse-git/{LAUNCHER}".encode() in files.read(path, RECORD.max_bytes)
-    except OSError:
-        return True
+    content = files.read_or_none(path, RECORD.max_bytes)
+    return content is None or f"synapse-git/{LAUNCHER}".encode() in content
 
 
 def is_on_path(name: str, env: Mapping[str, str]) -> bool:

@@ -10,7 +10,6 @@ The reflog does not distinguish a soft or mixed reset from a hard one. So after 
 
 from __future__ import annotations
 
-import os
 import threading
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -107,7 +106,7 @@ class ResetReverts:
             # A file may be clean only because it was stashed. `git stash pop` would bring its old content back, so keep
             # watching the files of the newest stash entry.
             for entry in refs.stash(here.common_dir)[:1]:
-                changed.update(changed_paths.between(_git_env(here), f"{entry}^", entry))
+                changed.update(changed_paths.between(git.env_for(here.git_dir), f"{entry}^", entry))
             reset.watched &= changed
 
     def _recent(self, here: Checkout) -> list[_Reset]:
@@ -132,7 +131,7 @@ def _examine(here: Checkout, move: ReflogMove) -> _Reset:
     harmless = _Reset(move, "", frozenset())
     if move.how.removeprefix(_RESET).startswith(_STEPS_BACK):
         return harmless
-    env = _git_env(here)
+    env = git.env_for(here.git_dir)
     merge_base = ancestry.merge_base(git.Access(env), move.old, move.new, missing="empty")
     # The reset brings in nothing if the histories are unrelated, or if it goes back to an ancestor.
     if merge_base in ("", move.new) or _was_made_on_this_branch(here, move.new):
@@ -205,7 +204,3 @@ def _lines(objects: GitObjects, entry: TreeEntry | None) -> list[bytes]:
     if content is None:
         return [entry.id.encode()]
     return line_matching.split(content)
-
-
-def _git_env(here: Checkout) -> dict[str, str]:
-    return git.scrubbed(os.environ) | {"GIT_DIR": here.git_dir}

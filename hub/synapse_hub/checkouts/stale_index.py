@@ -134,7 +134,7 @@ def _forget_if_caught_up(git_dir: str, *, pending: bool = False) -> None:
     If ``pending``, the commit from the private index may still be to come, so keep the note while HEAD has not moved.
     """
     move = _read_note(git_dir)
-    env = git.scrubbed(os.environ) | {"GIT_DIR": git_dir}
+    env = git.env_for(git_dir)
     with suppress(OSError, CheckoutError):
         if not move or (pending and move.old == refs.head(git_dir)):
             return

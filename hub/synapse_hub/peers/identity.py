@@ -12,6 +12,7 @@ import base64
 import os
 import ssl
 from datetime import UTC, datetime
+from pathlib import Path
 
 import msgspec
 from cryptography import x509
@@ -80,9 +81,8 @@ def load_identity(directory: str) -> Identity:
     certificate_path = os.path.join(directory, CERTIFICATE_FILE)
     if not os.path.exists(certificate_path):
         files.write(certificate_path, _certificate(key).public_bytes(serialization.Encoding.PEM), 0o600)
-    with open(certificate_path, "rb") as file:
-        certificate = x509.load_pem_x509_certificate(file.read()).public_bytes(serialization.Encoding.DER)
-    return Identity(key, certificate, directory)
+    certificate = x509.load_pem_x509_certificate(Path(certificate_path).read_bytes())
+    return Identity(key, certificate.public_bytes(serialization.Encoding.DER), directory)
 
 
 def _load_key(directory: str) -> Ed25519PrivateKey:
@@ -92,8 +92,7 @@ def _load_key(directory: str) -> Ed25519PrivateKey:
         files.write(path, Ed25519PrivateKey.generate().private_bytes(*form), 0o600)
     if os.lstat(path).st_mode & 0o77:
         raise OSError(f"other users can read {path}. Fix it: chmod 600 {texts.shell(path)}")
-    with open(path, "rb") as file:
-        key = serialization.load_pem_private_key(file.read(), None)
+    key = serialization.load_pem_private_key(Path(path).read_bytes(), None)
     if not isinstance(key, Ed25519PrivateKey):
         raise ValueError(f"{path} holds no Ed25519 key")
     return key

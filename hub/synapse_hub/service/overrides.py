@@ -11,6 +11,7 @@ import os
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
+from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -66,8 +67,7 @@ def ingest(directory: str, transact: Callable[[Command], Answered]) -> None:
         for name in sorted(name for name in os.listdir(directory) if name.endswith(".json")):
             path = os.path.join(directory, name)
             try:
-                with open(path, "rb") as file:
-                    command = _parse_spooled(path, file.read())
+                command = _parse_spooled(path, Path(path).read_bytes())
             except formats.NewerFormat as error:
                 _warn_once(str(error))
                 continue

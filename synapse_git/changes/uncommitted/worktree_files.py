@@ -72,10 +72,7 @@ def checked_out(
 
 
 def _read_present_file(tree: WorkingTree, path: str) -> bytes | None:
-    try:
-        return files.read(tree.full(path), HISTORY_MAX_FILE_BYTES)
-    except OSError:
-        return None
+    return files.read_or_none(tree.full(path), HISTORY_MAX_FILE_BYTES)
 
 
 def _stored_id(tree: WorkingTree, path: str, content: bytes) -> str:

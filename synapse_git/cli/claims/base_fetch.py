@@ -128,10 +128,8 @@ def _has_unmergeable(root: str, paths: Sequence[str]) -> bool:
         listing = uncommitted.ask(root, ["ls-files", "-z", "--", *uncommitted.specs(names)])
         names = repo_paths.from_bytes(listing).split("\0")[:-1]
     names = names[:_MAX_EXAMINED_FILES]
-    for name in names:
-        with suppress(OSError):
-            if content_kinds.is_binary_to_git(files.read(f"{root}/{name}", _SNIFFED_BYTES)):
-                return True
+    if any(content_kinds.is_binary_to_git(files.read_or_empty(f"{root}/{name}", _SNIFFED_BYTES)) for name in names):
+        return True
     # Git prints three fields for each file: the path, the attribute's name, and its value.
     printed = git.output(root, "check-attr", "-z", "merge", "--", *names) if names else ""
     return not {"unset", "binary", "lfs"}.isdisjoint(printed.split("\0")[2::3])

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import time
 
-from synapse_git.base import files
+from synapse_git.base import files, polling
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index_lock
 from synapse_git.changes.uncommitted.checkout_work import Work
@@ -51,7 +51,5 @@ def _wait_for_hooks(work: Work, removed_at: float, deadline: float) -> None:
     if not are_running() or running_hooks.have_started_us(root, git_dir):
         return
     output.message("Waiting for the hooks of a commit, which have put uncommitted work aside…")
-    while are_running():
-        if time.monotonic() > deadline:
-            raise CheckoutError("those hooks are still running, so nothing was run. Try again when that commit is done")
-        time.sleep(_POLL_S)
+    if not polling.wait_until(lambda: not are_running(), deadline - time.monotonic(), _POLL_S):
+        raise CheckoutError("those hooks are still running, so nothing was run. Try again when that commit is done")

@@ -5,10 +5,10 @@ from __future__ import annotations
 import os
 import tempfile
 import time
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from functools import partial
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.recovery import backups
 from synapse_git.history.storage.records import Copy, Entry
@@ -115,8 +115,7 @@ def _make_directories(root: str, version: Version) -> None:
     os.makedirs(os.path.dirname(root), exist_ok=True)
     directory = os.fsencode(root)
     for depth, name in enumerate(repo_paths.to_bytes(version.path).split(b"/")):
-        with suppress(FileExistsError):
-            os.mkdir(directory, 0o700 if depth in version.copy.private else 0o777)
+        files.make_folder(directory, 0o700 if depth in version.copy.private else 0o777)
         directory += b"/" + name
 
 

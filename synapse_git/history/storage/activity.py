@@ -16,6 +16,7 @@ from enum import StrEnum
 import msgspec
 
 from synapse_git.base import path_lists
+from synapse_git.history.storage import versioned_facts
 from synapse_git.history.storage.store import HistoryError, Store, Stored
 
 FORMAT = 1
@@ -84,11 +85,7 @@ def record(
 
 def read(store: Store) -> list[Activity]:
     """Load all activities, except those in a newer format. Raises: HistoryError."""
-    activities = []
-    for raw in store.facts(_KIND).values():
-        with suppress(msgspec.DecodeError):
-            activities.append(_ACTIVITY.decode(raw))
-    return [activity for activity in activities if activity.format <= FORMAT]
+    return versioned_facts.readable(_ACTIVITY.decode, store.facts(_KIND).values(), FORMAT)
 
 
 def undone_turns(store: Store, since: float, stands: Callable[[Stored], bool]) -> dict[TurnKey, dict[int, float]]:

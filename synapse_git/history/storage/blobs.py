@@ -149,8 +149,7 @@ class Blobs:
         """
         for blob, path, status in self._listing():
             if blob not in needed and status.st_mtime < before:
-                with suppress(FileNotFoundError):
-                    os.unlink(path)
+                files.unlink_if_present(path)
 
     def _cached(self, blob: str) -> bytes | None:
         """Return the cached content. Return None if there is none, or if the object's file is damaged or gone."""
@@ -200,13 +199,11 @@ class Blobs:
             if size:
                 return ""
             path = self._path(digest.hexdigest())
-            with suppress(FileExistsError):
-                os.mkdir(os.path.dirname(path), 0o700)
+            files.make_folder(os.path.dirname(path), 0o700)
             os.replace(draft, path)
             return digest.hexdigest()
         finally:
-            with suppress(FileNotFoundError):
-                os.unlink(draft)
+            files.unlink_if_present(draft)
 
     def _path(self, blob: str) -> str:
         return f"{self._folder}/{blob[:2]}/{blob[2:]}"

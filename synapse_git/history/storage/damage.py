@@ -50,8 +50,7 @@ def erase(folder: str) -> None:
     with suppress(FileNotFoundError):
         shutil.rmtree(f"{folder}/{location.DAMAGED_OBJECTS}")
     for suffix in _DATABASE_SUFFIXES:
-        with suppress(FileNotFoundError):
-            os.unlink(f"{folder}/{location.DAMAGED}{suffix}")
+        files.unlink_if_present(f"{folder}/{location.DAMAGED}{suffix}")
 
 
 def erase_command(folder: str) -> str:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Mapping
-from contextlib import suppress
 
 from synapse_git.base import digests, files, hub_process
 
@@ -35,8 +34,7 @@ def stamp(path: str) -> list[tuple[int, int]]:
     """Return a value that changes with every write to the history in the folder ``path``."""
     states = []
     for suffix in ("", "-wal"):
-        with suppress(OSError):
-            status = os.stat(f"{path}/{DATABASE}{suffix}")
+        if status := files.stat_or_none(f"{path}/{DATABASE}{suffix}"):
             states.append((status.st_mtime_ns, status.st_size))
     return states
 

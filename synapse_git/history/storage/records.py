@@ -89,6 +89,10 @@ class Copy(msgspec.Struct, frozen=True, omit_defaults=True):
     database: bool = False
 
     @property
+    def exists(self) -> bool:
+        return bool(self.mode)
+
+    @property
     def is_mount_point(self) -> bool:
         """True if this looks like a placeholder made by the bubblewrap sandbox.
 

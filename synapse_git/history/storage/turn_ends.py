@@ -10,13 +10,12 @@ Functions may raise `HistoryError`.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from contextlib import suppress
 
 import msgspec
 from msgspec.structs import replace
 
 from synapse_git.agents.agent_names import SUBAGENT
-from synapse_git.history.storage import turns
+from synapse_git.history.storage import turns, versioned_facts
 from synapse_git.history.storage.store import Store
 
 FORMAT = 1
@@ -123,8 +122,4 @@ def _key(end: TurnEnd) -> str:
 
 
 def _decoded(values: Iterable[bytes]) -> list[TurnEnd]:
-    ends = []
-    for raw in values:
-        with suppress(msgspec.DecodeError):
-            ends.append(_TURN_END.decode(raw))
-    return [end for end in ends if end.format <= FORMAT]
+    return versioned_facts.readable(_TURN_END.decode, values, FORMAT)

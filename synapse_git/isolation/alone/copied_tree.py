@@ -12,12 +12,11 @@ from __future__ import annotations
 import os
 import stat
 from collections.abc import Collection, Iterable, Sequence
-from contextlib import suppress
 from typing import NamedTuple
 
 import msgspec
 
-from synapse_git.base import repo_paths
+from synapse_git.base import files, repo_paths
 from synapse_git.changes.plumbing import index
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.isolation.alone import own_changes, own_repository
@@ -207,10 +206,9 @@ class CopiedTree:
 
     def _stamp(self, path: str) -> tuple[int, ...]:
         """Return values from ``stat`` that change when the file is rewritten, or () if no file is at ``path``."""
-        with suppress(OSError):
-            status = os.lstat(f"{self.root}/{path}")
-            if not stat.S_ISDIR(status.st_mode):
-                return status.st_ino, status.st_mode, status.st_size, status.st_mtime_ns
+        status = files.stat_or_none(f"{self.root}/{path}", follow_symlinks=False)
+        if status and not stat.S_ISDIR(status.st_mode):
+            return status.st_ino, status.st_mode, status.st_size, status.st_mtime_ns
         return ()
 
     def _read_state(self) -> _State:

@@ -59,8 +59,7 @@ def reserved(env: Mapping[str, str], common_dir: str, root: str, writers: Sequen
     prefix = f"{_top(env)}/{_name(common_dir, root, writers)}"
     for number in count(1):
         folder = f"{prefix}-{number}"
-        with suppress(FileExistsError):
-            os.mkdir(folder, 0o700)
+        files.make_folder(folder, 0o700)
         with _locked(folder) as is_ours:
             if is_ours:
                 os.utime(folder)

@@ -155,8 +155,7 @@ def is_directory(path: str) -> bool:
 def remove(path: str) -> None:
     """Remove whatever is at ``path``, even read-only directories such as Go's modules."""
     if not is_directory(path):
-        with suppress(FileNotFoundError):
-            os.unlink(path)
+        files.unlink_if_present(path)
         return
     make_empty(path)
     os.rmdir(path)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Any
 
+from synapse_git.base import nested_values
 from synapse_git.isolation.files import mirror
 
 
@@ -21,6 +22,5 @@ def read(path: str) -> dict[str, Any]:
 
 def value(table: Any, *keys: str) -> str:
     """Return the string or boolean under these nested keys as text, or '' if there is none."""
-    for key in keys:
-        table = table.get(key) if isinstance(table, dict) else None
-    return str(table) if isinstance(table, str | bool) else ""
+    found = nested_values.get(table, *keys)
+    return str(found) if isinstance(found, str | bool) else ""

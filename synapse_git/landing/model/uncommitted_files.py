@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 from collections.abc import Collection, Mapping
-from contextlib import suppress
 
 from synapse_git.base import files, repo_paths
 from synapse_git.merging import worktree_changes
@@ -40,10 +39,9 @@ def untracked_until(root: str, moment: float) -> dict[str, int]:
     """Map each untracked file that was last changed by the time ``moment`` to its modification time in nanoseconds."""
     mtimes = {}
     for path in git.output(root, "ls-files", "-z", "--others", "--exclude-standard").split("\0")[:-1]:
-        with suppress(OSError):
-            status = os.lstat(f"{root}/{path}")
-            if status.st_ctime <= moment:
-                mtimes[path] = status.st_mtime_ns
+        status = files.stat_or_none(f"{root}/{path}", follow_symlinks=False)
+        if status and status.st_ctime <= moment:
+            mtimes[path] = status.st_mtime_ns
     return mtimes
 
 

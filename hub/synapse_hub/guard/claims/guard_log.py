@@ -9,12 +9,14 @@ from typing import Any
 from synapse_git.base import texts, unchecked_changes
 from synapse_git.base.constants import DECLINED_ACTION, MAX_NOTE_BYTES
 from synapse_git.base.errors import SynapseError
+from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.checkouts.changed_paths import in_tree
+from synapse_hub.checkouts.changed_paths import ChangedPaths, in_tree
 from synapse_hub.core.commands import RecordEvent, RecordOverride
 from synapse_hub.core.events import GuardDenied, GuardOverridden
 from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
 from synapse_hub.guard.denial import Denied
+from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.service.services import Services
 
@@ -54,6 +56,11 @@ class GuardLog:
     def declined(self, agent: str, here: Checkout | None, question: str) -> None:
         """Log that a call did not run after the agent program was told to ask the user ``question``."""
         self._record(GuardDenied, agent, here, DECLINED_ACTION, question)
+
+    def commit_override(self, author: Author, here: Checkout, paths: list[str], reason: str) -> None:
+        """Log that ``paths`` are committed despite a refusal. Raises: SynapseError."""
+        changed = ChangedPaths(paths, paths)
+        self.override(ProposedChange(author, here, guard_settings.of(here), Action.COMMIT, changed, True), reason)
 
     def override(self, change: ProposedChange, reason: str) -> None:
         """Log that ``change`` is made despite a refusal.

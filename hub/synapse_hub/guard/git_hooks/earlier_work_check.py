@@ -12,15 +12,15 @@ from contextlib import closing
 
 from synapse_git.base import path_lists, texts
 from synapse_git.changes.uncommitted import earlier_work
-from synapse_git.repo import guard_settings, operations, refs
+from synapse_git.repo import operations, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects
 from synapse_hub.checkouts import changed_paths, index_entries
-from synapse_hub.checkouts.changed_paths import ChangedPaths, Paths
+from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.core.claim import comparable, tree_key
 from synapse_hub.guard.claims import overrides, proposed_change
 from synapse_hub.guard.claims.guard_log import GuardLog
-from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
+from synapse_hub.guard.claims.proposed_change import Action
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.git_hooks import running_commit
 from synapse_hub.guard.rules.wording import git_changes
@@ -74,10 +74,7 @@ class EarlierWorkCheck:
             self._log.refusal(author.name, here, Action.COMMIT, refusal.reason)
             raise Denied(refusal, is_logged=True)
         if self._overridden_pid != hook.pid:
-            change = ProposedChange(
-                author, here, guard_settings.of(here), Action.COMMIT, ChangedPaths(earlier_paths, earlier_paths), True
-            )
-            self._log.override(change, reason)
+            self._log.commit_override(author, here, earlier_paths, reason)
             self._overridden_pid = hook.pid
         return []
 

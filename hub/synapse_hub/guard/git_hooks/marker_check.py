@@ -14,13 +14,12 @@ from collections.abc import Sequence
 from synapse_git.base import repo_paths, texts
 from synapse_git.merging import taken_sides
 from synapse_git.merging.taken_sides import TakenSide
-from synapse_git.repo import guard_settings, left_markers
+from synapse_git.repo import left_markers
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.left_markers import LeftMarker
-from synapse_hub.checkouts.changed_paths import ChangedPaths
 from synapse_hub.guard.claims import overrides, proposed_change
 from synapse_hub.guard.claims.guard_log import GuardLog
-from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
+from synapse_hub.guard.claims.proposed_change import Action
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.line_authors import git_operation
 from synapse_hub.guard.sessions.authors import Author
@@ -55,10 +54,7 @@ class MarkerCheck:
                 if taken_sides.first_refusal(here, taken):
                     raise Denied(_explain_taken_sides(here, taken, _retry_command(hook, author, here)))
         elif paths and self._overridden_pid != hook.pid:
-            change = ProposedChange(
-                author, here, guard_settings.of(here), Action.COMMIT, ChangedPaths(paths, paths), True
-            )
-            self._log.override(change, reason)
+            self._log.commit_override(author, here, paths, reason)
             self._overridden_pid = hook.pid
         return []
 

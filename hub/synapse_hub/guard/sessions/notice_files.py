@@ -111,8 +111,7 @@ class NoticeFiles:
 
     def _make_room(self) -> None:
         """Create the folder, and delete old files so that one more fits. Raises: OSError."""
-        with suppress(FileExistsError):
-            os.mkdir(self._folder, 0o700)
+        files.make_folder(self._folder, 0o700)
         with suppress(OSError, HubUnreachable):
             FORMAT.expire(self._folder, _KEEP_S, self._is_of_open_session)
         newest_first = sorted(versioned_files.in_folder(self._folder), key=files.written_at, reverse=True)

@@ -50,10 +50,7 @@ class UnreadComments:
         return [comments.as_notice(shown)]
 
     def _mark_read(self, agent: str, shown: Sequence[Comment]) -> None:
-        try:
-            Unread(self._env, agent).drop(lambda comment: comment in shown)
-        except _FAILURES as error:
-            _log(agent, error)
+        self._call(lambda unread: unread.drop(lambda comment: comment in shown), agent)
 
     def drop_those_in(self, agent: str, prompt: str) -> None:
         """Drop the comments that ``prompt`` contains. The command that resumes a session passes them in its prompt."""
@@ -76,9 +73,9 @@ class UnreadComments:
         self.end_wait(agent)
         Unread(self._env, agent).forget()
 
-    def _call(self, function: Callable[[Unread], str], agent: str) -> str:
+    def _call(self, function: Callable[[Unread], str | None], agent: str) -> str:
         try:
-            return function(Unread(self._env, agent))
+            return function(Unread(self._env, agent)) or ""
         except _FAILURES as error:
             _log(agent, error)
             return ""

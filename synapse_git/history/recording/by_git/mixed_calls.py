@@ -36,13 +36,13 @@ from synapse_git.history.recording.by_git.merge_result import MergeResult
 from synapse_git.history.recording.checkout.reading import Reading, has_content
 from synapse_git.history.recording.checkout.stashes import StashCommit, Stashes, changed_paths
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
-from synapse_git.history.recording.drafts import recorded_content
+from synapse_git.history.recording.drafts import content_in_git, recorded_content
 from synapse_git.history.recording.losses.survival import fingerprints
 from synapse_git.history.storage import makers
 from synapse_git.history.storage.file_owners import Content, content_of
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import git
-from synapse_git.repo.git_objects import GITLINK, TreeEntry
+from synapse_git.repo.git_objects import TreeEntry
 
 
 @dataclass
@@ -129,9 +129,9 @@ class MixedCalls:
             if not is_plain or seen < cause.began or entry.id in dropped or entry.parent != self._head:
                 continue
             version = entry.entry(objects, reading.path)
-            in_head = _parts(self._content(reading.base))
+            in_head = _parts(content_in_git(self._tree.objects, reading.base))
             recorded = _parts(recorded_content(old, self._store.blobs)) - in_head
-            stashed = _parts(self._content(version)) - in_head
+            stashed = _parts(content_in_git(self._tree.objects, version)) - in_head
             if recorded & stashed:
                 return self._version(reading, version, cause) if recorded - stashed else None
         return None
@@ -166,7 +166,7 @@ class MixedCalls:
             # With --keep-index or with paths, a stash entry also has staged changes that stay in the file. So a file
             # with staged changes need not have been reset to HEAD.
             was_staged = objects.entry(entry.staged, reading.path) != reading.base
-            stashed = self._content(objects.entry(entry.id, reading.path))
+            stashed = content_in_git(self._tree.objects, objects.entry(entry.id, reading.path))
             if not was_staged and stashed.blob == (old.stored or old.copy.blob):
                 # The entry may come from another worktree, or from `git stash create`, which does not reset the file.
                 # So check that the changes have really left the file.
@@ -178,7 +178,7 @@ class MixedCalls:
 
         If the file is gone, it may have been renamed, so every changed file of this pass is checked.
         """
-        in_head = _parts(self._content(reading.base))
+        in_head = _parts(content_in_git(self._tree.objects, reading.base))
         added = _parts(stashed) - in_head
         successors = [reading] if reading.mode else self._readings.values()
         for successor in successors:
@@ -258,7 +258,7 @@ class MixedCalls:
             return
         if reading and (has_content(result, reading.stored) or b"\n>>>>>>> " in (reading.raw or b"")):
             return
-        added = _parts(self._content(result)) - _parts(self._content(base))
+        added = _parts(content_in_git(self._tree.objects, result)) - _parts(content_in_git(self._tree.objects, base))
         missing = set(added)
         for version in self._seen_versions(reading):
             missing.difference_update(_parts(version))
@@ -274,11 +274,6 @@ class MixedCalls:
             return []
         now = content_of(reading.stored, reading.mode)
         return [now, recorded_content(reading.old, self._store.blobs)] if reading.old else [now]
-
-    def _content(self, entry: TreeEntry | None) -> Content:
-        if entry is None or entry.mode == GITLINK:
-            return Content()
-        return content_of(self._tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES), entry.mode)
 
 
 def _may_stash_and_write(cause: Cause) -> bool:

@@ -11,7 +11,7 @@ import os
 import unicodedata
 from collections.abc import Callable, Collection, Iterable
 
-from synapse_git.base import repo_paths
+from synapse_git.base import files, repo_paths
 from synapse_git.repo.git_objects import GitObjects
 
 
@@ -84,10 +84,7 @@ class LetterCase:
 
     def _listing(self, directory: str) -> set[str]:
         if directory not in self._listings:
-            try:
-                names = os.listdir(os.fsencode(self._full(directory)))
-            except OSError:
-                names = []
+            names = files.names_in(os.fsencode(self._full(directory)))
             self._listings[directory] = set(map(repo_paths.from_bytes, names))
         return self._listings[directory]
 

@@ -13,7 +13,7 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
 
-from synapse_git.base import repo_paths
+from synapse_git.base import files, repo_paths
 from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_owners import Line, Undone
 from synapse_git.history.lines.writers import PERSON, Writer, Writers
@@ -59,11 +59,9 @@ class OtherFiles:
             if (twin_worktree, twin_path) == (self._worktree, path):
                 continue
             twin = self._store.file(twin_worktree, twin_path)
-            try:
-                status = os.lstat(
-                    os.fsencode(self._store.root_of(twin_worktree)) + b"/" + repo_paths.to_bytes(twin_path)
-                )
-            except OSError:
+            full = os.fsencode(self._store.root_of(twin_worktree)) + b"/" + repo_paths.to_bytes(twin_path)
+            status = files.stat_or_none(full, follow_symlinks=False)
+            if status is None:
                 continue
             # Skip a twin whose record cannot be trusted: its content was not read (``pending``) and there is no
             # fingerprint to compare, or it has changed on disk since.
