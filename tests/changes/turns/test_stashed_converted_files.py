@@ -1,6 +1,8 @@
 """Test stashing a file whose content Git converts, with LFS or with other line endings."""
 
+import os
 import shutil
+import signal
 
 import pytest
 
@@ -38,17 +40,22 @@ def test_a_file_that_a_pop_leaves_on_a_branch_without_it_is_not_all_the_stashers
     box.done("sh", "-ec", "git add .; git commit -qm attributes; git branch without")
     box.done("sh", "-ec", "seq -f 'row %g' 4 >data.csv; git add .; git commit -qm data")
     agent = SimulatedAgent.started(box)
-    agent.play_turn("a chore", ["echo AGENT >>data.csv", "git stash -q"])
-    if in_other_worktree:
-        box.done("git", "worktree", "add", "-q", "../other", "without")
-        box.cwd = repo.parent / "other"
-    else:
-        box.done("git", "checkout", "-q", "without")
-    # Let the hub record the branch's files first, and the pop before the reset. The user's commands run no tool hooks.
-    box.synapse("diff")
-    assert "modify/delete" in box.run("git", "stash", "pop").text
-    box.synapse("diff")
-    box.done("git", "reset", "-q")
+    # If a pop comes in the same second as the stash, the entry's date does not show which came first. A date in the
+    # future has that effect on every run.
+    agent.play_turn("a chore", ["echo AGENT >>data.csv", "GIT_COMMITTER_DATE=2090-01-01T00:00:00Z git stash -q"])
+    # Stop the hub, so that it sees only the result of the user's commands. Git's hooks would wait for the hub.
+    git, hub = ("git", "-c", "core.hooksPath=/dev/null"), box.hub_pid()
+    os.kill(hub, signal.SIGSTOP)
+    try:
+        if in_other_worktree:
+            box.done(*git, "worktree", "add", "-q", "../other", "without")
+            box.cwd = repo.parent / "other"
+        else:
+            box.done(*git, "checkout", "-q", "without")
+        assert "modify/delete" in box.run(*git, "stash", "pop").text
+        box.done(*git, "reset", "-q")
+    finally:
+        os.kill(hub, signal.SIGCONT)
     [row] = box.synapse("diff", agent.name, "--json").json()["writers"]
     assert [file["others"] for file in row["files"]] == [["you"]]
     assert "+row" not in row["patch"]

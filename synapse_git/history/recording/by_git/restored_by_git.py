@@ -26,7 +26,6 @@ from msgspec.structs import replace
 from synapse_git.agents import agent_names
 from synapse_git.agents.actor import Actor
 from synapse_git.base import repo_paths
-from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_order, line_owners, same_file
 from synapse_git.history.lines.line_matching import equal_pairs, fingerprint, is_significant
 from synapse_git.history.lines.line_owners import FRESH, Undone
@@ -36,10 +35,10 @@ from synapse_git.history.recording.checkout.head_path import HeadPath
 from synapse_git.history.recording.checkout.reading import has_content, may_be_from_git
 from synapse_git.history.recording.checkout.stashes import MAX_STASHES, Stash, StashCommit, Stashes
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
-from synapse_git.history.recording.drafts import Draft, recorded_content
+from synapse_git.history.recording.drafts import Draft, content_in_git, recorded_content
 from synapse_git.history.recording.losses import returned_lines
 from synapse_git.history.storage import file_owners, makers, turns
-from synapse_git.history.storage.file_owners import EXISTS, Content, Owned, Ownership
+from synapse_git.history.storage.file_owners import EXISTS, Owned, Ownership
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet, Store
 from synapse_git.repo import ancestry, commit_lists, git, uncommitted
@@ -122,7 +121,7 @@ class GitReturns:
         new_files = {path: state for path, state in states.items() if not state.base}
         for draft, movers in deleted:
             previous = self._tree.objects.entry(self._old_head, draft.path)
-            committed = self._content(previous).texts
+            committed = content_in_git(self._tree.objects, previous).texts
             name = os.path.basename(draft.path)
             for path in sorted(new_files, key=lambda path: os.path.basename(path) != name)[:_MAX_RENAMED]:
                 texts = recorded_content(new_files[path], self._store.blobs).texts
@@ -151,7 +150,7 @@ class GitReturns:
         lines = list(moved.lines)
         # A bracket or blank line that the commit added has the same text as lines that are still committed. Use a diff
         # against HEAD to skip the committed lines.
-        in_head = self._content(deleted.reading.base).texts or ()
+        in_head = content_in_git(self._tree.objects, deleted.reading.base).texts or ()
         unchanged = {index for _, index in equal_pairs(in_head, [line.text for line in lines])}
         for index, line in enumerate(lines):
             earlier_writers = writers_by_text.get(fingerprint(line.text))
@@ -314,13 +313,23 @@ class GitReturns:
             is_applied = is_stashed_version or (change.size and _contains(added, removed, change))
             # Use only an entry that existed before the call began. A newer entry holds only lines that the history
             # already knows, and lines that the call itself has written.
-            if is_applied and stash.seen < (began := draft.cause.began or draft.reading.changed_at):
+            if is_applied and self._existed_at(stash) < (began := draft.cause.began or draft.reading.changed_at):
                 since = began if draft.reading.mode else self._end_of_stash(draft, stash)
                 if not returned_lines.is_typed_over_stash(self._tree, draft, [change], since=since):
                     if is_stashed_version and not is_whole:
                         draft.returned.append(Undone(frozenset({draft.cause.writer}), removed=(EXISTS,)))
                     self._give_to_maker(draft, stash, change, is_whole=is_whole)
                 return
+
+    def _existed_at(self, stash: Stash) -> float:
+        """Return the earliest Unix time at which the stash entry is known to have existed.
+
+        Say Ana stashes, and within the same second the user pops her entry in a new worktree. That worktree's recorder
+        first sees the entry after the pop, and the entry's date has only whole seconds. So ``stash.seen`` is later than
+        the pop. But Ana was recorded as the entry's maker when her call ended.
+        """
+        maker = makers.of(self._store, "stash", stash.commit.id)
+        return min(stash.seen, maker.at) if maker else stash.seen
 
     def _end_of_stash(self, draft: Draft, stash: Stash) -> float:
         """Return a Unix time by which the ``git stash`` command had finished.
@@ -399,14 +408,9 @@ class GitReturns:
 
     def _change(self, old: TreeEntry | None, new: TreeEntry | None) -> Undone:
         """Return the fingerprints of the lines that ``new`` adds to and removes from ``old``, without owners."""
-        before, after = (Counter(self._content(entry).texts or ()) for entry in (old, new))
+        before, after = (Counter(content_in_git(self._tree.objects, entry).texts or ()) for entry in (old, new))
         added, removed = (tuple(map(fingerprint, side.elements())) for side in (after - before, before - after))
         return Undone(NOBODY, added, removed)
-
-    def _content(self, entry: TreeEntry | None) -> Content:
-        if entry is None or entry.mode == GITLINK:
-            return Content()
-        return file_owners.content_of(self._tree.objects.read(entry.id, HISTORY_MAX_FILE_BYTES), entry.mode)
 
     def _owners_now(self, owners: Writers, at: float, draft: Draft) -> Writers:
         return frozenset(self._owner_now(owner, at, draft.cause.writer) for owner in owners)
