@@ -86,7 +86,11 @@ class MoveNotices:
         paths = set(paths).difference(map(here.spell, landed))
         question = Query("", here.namespace(), here.tree(), action.value)
         present = {claim.owner for claim in self._services.claims.in_worktree(here.tree())}
-        present.update(self._sessions.in_checkout(here.root))
+        agents = self._sessions.in_checkout(here.root)
+        present.update(agents)
+        # Ana claims a file and then pulls. If no other agent here may have moved HEAD, the move is no news to her.
+        if len(movers := [*filter(self._work.may_move_head, agents)]) == 1:
+            present.difference_update(movers)
 
         def is_unaffected(holder: str) -> bool:
             # A project-wide claim applies in all worktrees. But when Ben only updates his own worktree, that does not

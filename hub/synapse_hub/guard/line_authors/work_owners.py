@@ -15,6 +15,7 @@ from itertools import zip_longest
 
 from synapse_git.base import repo_paths
 from synapse_git.base.files import written_at
+from synapse_git.history.attribution.file_writers import Call
 from synapse_git.history.lines.writers import NOBODY, PERSON, Writer, Writers
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage.records import FileState
@@ -28,6 +29,8 @@ from synapse_hub.watch.watched_checkout import WatchedCheckout
 
 _MAX_BRANCHES = 30
 _MAX_ENTRIES = 500
+# `git checkout` and `git reset` are left out, since they often only restore or unstage a file.
+_MOVES_OF_HEAD = ("git pull", "git merge", "git rebase", "git switch", "synapse-git land")
 # After this long without an edit, assume that nobody is working on a file's uncommitted changes.
 _AT_WORK_S = 86_400.0
 
@@ -144,8 +147,14 @@ class WorkOwners:
 
     def runs(self, agent: str) -> bool:
         """Return true if ``agent`` has a running tool call that may write files."""
-        calls = (call for history in self.histories.running() for call in history.calls.open())
-        return any(call.agent == agent and call.writes != "nothing" for call in calls)
+        return any(call.writes != "nothing" for call in self._calls_of(agent))
+
+    def may_move_head(self, agent: str) -> bool:
+        """Return true if ``agent`` has a running tool call with a Git command such as a pull or a rebase."""
+        return any(step.name in _MOVES_OF_HEAD for call in self._calls_of(agent) for step in call.steps or ())
+
+    def _calls_of(self, agent: str) -> list[Call]:
+        return [call for history in self.histories.running() for call in history.calls.open() if call.agent == agent]
 
     def names(self, agent: str, here: Checkout, paths: Sequence[str]) -> None:
         """Record that ``agent`` has explicitly named each of these files for a commit."""
