@@ -314,7 +314,7 @@ class LossReports:
         known_worktree = next(matching, None)
         event = WorkLost(
             at=0.0,
-            agent=" or ".join(loss.writer.agents),
+            agent=loss.writer.name if loss.writer.agents else "",
             namespace=known_worktree.namespace if known_worktree else "",
             worktree=known_worktree.worktree if known_worktree else "",
             paths=tuple(repo_paths.paths_to_wire(loss.paths[:MAX_NAMED_CONFLICTS])),

@@ -8,6 +8,7 @@ import pytest
 from synapse_git.agents import agent_names
 from tests.hub.watch.watching import lost
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
 from tests.support.box import PROGRAMS
 from tests.support.waiting import until
 
@@ -36,6 +37,28 @@ def test_a_loss_is_reported_once_to_causer_writer_and_user(box, repo, pair):
     assert (repo / "src/a.py").read_text() == WORK
     assert "took away" not in box.synapse("status").text and lost(box) == {}
     assert other.begin_command("git checkout src").decision == "deny"
+
+
+def test_work_that_a_test_script_discards_is_reported(box, pair):
+    owner, other = pair
+    script = box.write("test.sh", "git checkout -q src\n", cwd=box.home)
+    other.run(f"sh {script}")
+    assert "src/a.py" in other.heard()
+    for command in ("status", "log"):
+        assert f"{other.name} or you took away work of {owner.name} in src/a.py" in box.synapse(command).text
+
+
+@pytest.mark.parametrize("command", ["git commit -qam mine", "git stash -q", "git restore src"])
+def test_the_users_git_command_during_tests_is_not_blamed_on_the_agent(box, repo, command):
+    box.done("synapse-git", "agents", "install", "claude", "--user")
+    agent = SimulatedAgent.started(box, route=OwnProcess)
+    box.write("src/a.py", WORK)
+    tests = agent.begin_command("npm test")
+    box.done("sh", "-c", command)
+    agent.end(tests)
+    assert "src/a.py" not in agent.heard_by_next_call()
+    assert "took away" not in box.synapse("status").text + box.synapse("log").text
+    agent.exit()
 
 
 def test_a_later_session_with_the_same_name_is_not_notified(box, repo, pair):
