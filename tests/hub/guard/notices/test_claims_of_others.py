@@ -40,6 +40,13 @@ def test_a_new_claim_is_told_once_at_the_next_prompt(box, claim_elsewhere):
     assert prompt(agent) == agent.run("true").told == ""
 
 
+def test_the_duration_of_one_claim_is_not_given_for_all(box, claim_elsewhere):
+    agent = SimulatedAgent.started(box)
+    claim_elsewhere("src/a.py", "-t", "short")
+    claim_elsewhere("src/b.py", "-t", "long", "--until-merged")
+    assert "(the longest claim lasts until its work is merged" in prompt(agent)
+
+
 def test_added_paths_and_a_claim_taken_again_are_told(box, claim_elsewhere):
     claim_elsewhere("src/a.py", "-t", "split")
     agent = SimulatedAgent.started(box)
