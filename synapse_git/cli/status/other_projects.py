@@ -18,7 +18,7 @@ def without_texts(overview: Overview) -> Overview:
     scope = overview.scope
 
     def cleaned(claims: list[Claim]) -> list[Claim]:
-        return [claim_without_texts(claim, scope) for claim in claims]
+        return [claim if may_read(claim, scope) else claim_without_texts(claim) for claim in claims]
 
     return overview._replace(
         claims=cleaned(overview.claims),
@@ -28,12 +28,14 @@ def without_texts(overview: Overview) -> Overview:
     )
 
 
-def claim_without_texts(claim: Claim, scope: StatusScope) -> Claim:
-    """Remove the note and the checkpoint of ``claim``, if it belongs to another project."""
+def may_read(claim: Claim, scope: StatusScope) -> bool:
+    """Return true if an agent that works in ``scope`` may read what was written about ``claim``."""
     is_own = claim["namespace"] == scope.namespace or claim.get("origin", claim["worktree"]) in scope.worktree_ids
     # The notes of `with` and `land` are our own words, which name only a program or a branch.
-    if is_own or ClaimKind.of(claim["task_id"]) in (ClaimKind.COMMAND, ClaimKind.LANDING):
-        return claim
+    return is_own or ClaimKind.of(claim["task_id"]) in (ClaimKind.COMMAND, ClaimKind.LANDING)
+
+
+def claim_without_texts(claim: Claim) -> Claim:
     return {**claim, "note": "", "checkpoint": None}
 
 

@@ -180,8 +180,8 @@ def test_a_lost_lock_is_reported_while_its_command_keeps_running(place):
     with subprocess.Popen(line, cwd=place.cwd, env=place.env, text=True, **pipes) as holder:
         holder.stdout.readline()
         assert place.synapse("with", "deploy", "--wait", "0", "--", "true").code == 1
-        (claim,) = place.synapse("status", "--json").json()["claims"]
-        place.done("synapse-git", "release", "-t", claim["task_id"], "--force", "--reason", "stuck")
+        assert "is running" in place.done("synapse-git", "status", "deploy")
+        place.done("synapse-git", "release", "deploy", "--force", "--reason", "stuck")
         assert "the lock deploy was lost" in holder.stderr.readline()
         assert holder.communicate("still running") == ("still running", "")
     assert holder.returncode == 0

@@ -17,3 +17,16 @@ def test_an_agent_reads_only_its_own_projects_notes_and_checkpoints(box, repo):
         assert "a.py" in text and "b.py" in text and "Acme" not in text
         assert "Fix footer" in text or options == "-C /"
         assert box.synapse("status", *options.split()).out.count("Acme") == 3
+
+
+def test_an_agent_reads_no_notes_on_another_projects_task(box, repo):
+    other = box.init("../elsewhere")
+    box.done("synapse-git", "install", cwd=other)
+    for task, note, checkout in (("billing", "Cancel Acme", other), ("footer", "Fix footer", repo)):
+        box.done("synapse-git", "claim", "a.py", "-t", task, cwd=checkout)
+        box.done("synapse-git", "note", "add", "-t", task, note, cwd=checkout)
+    agent = SimulatedAgent.started(box)
+    text = agent.run("synapse-git status billing").text
+    assert "a.py" in text and "Acme" not in text
+    assert "Fix footer" in agent.run("synapse-git status footer").text
+    assert "Acme" in box.synapse("status", "billing").out
