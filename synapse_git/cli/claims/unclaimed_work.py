@@ -12,17 +12,17 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
 from synapse_git.base import repo_paths
-from synapse_git.base.constants import MINIMUM_TTL_SECONDS
+from synapse_git.base.constants import AUTOMATIC_TTL_SECONDS
 from synapse_git.base.errors import SynapseError
 from synapse_git.changes.uncommitted.checkout_work import written_by
 from synapse_git.cli.common import own_claims, work_access
 from synapse_git.cli.common.context import Context
-from synapse_git.client import claiming
+from synapse_git.client import claiming, hub_client
 
 
 @contextmanager
 def claimed(context: Context) -> Iterator[None]:
-    """If the agent has changes but no claim, give it a short automatic claim for the block to hand over.
+    """If the agent has changes but no claim, give it an automatic claim for the block to hand over.
 
     Handing over an automatic claim transfers all of the agent's uncommitted lines. If the block fails, the claim is
     released.
@@ -38,7 +38,7 @@ def claimed(context: Context) -> Iterator[None]:
     task_id = claiming.RESERVATION + os.urandom(4).hex()
     task = {"agent": context.agent, "namespace": here.namespace(), "task_id": task_id}
     scope = {"worktree": here.tree(), "paths": [repo_paths.to_wire(here.spell(path)) for path in paths]}
-    context.command("/v2/claim", {**task, **scope, "ttl_s": MINIMUM_TTL_SECONDS})
+    context.command("/v2/claim", {**task, **scope, "ttl_s": AUTOMATIC_TTL_SECONDS})
     try:
         yield
     except BaseException:
@@ -58,4 +58,9 @@ def _unclaimed_paths(context: Context) -> list[str]:
     with work_access.open_work(context) as work:
         # Count lines that were handed over as changes of the agent that has them now.
         work.set_viewpoint(work_access.viewpoint(context))
-        return [file.path for file in work.files() if any(map(written_by(agent), file.owners))]
+        changed = [file.path for file in work.files() if any(map(written_by(agent), file.owners))]
+    # Leave out the files that somebody else holds, such as the recipient of an earlier handoff.
+    here = context.checkout
+    verdict = hub_client.judge(context.hub, context.agent, here.namespace(), here.tree(), map(here.spell, changed))
+    held = [path for claim in verdict.document["conflicts"] for path in claiming.paths_of(claim)]
+    return [path for path in changed if not any(repo_paths.covers(other, here.spell(path)) for other in held)]

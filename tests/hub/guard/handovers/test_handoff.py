@@ -192,3 +192,20 @@ def test_a_manifest_change_is_handed_over_without_a_claim(box, agents):
     assert giver.run(f"synapse-git handoff {taker.name}").ok
     taker.run("synapse-git commit -m clock")
     assert committed(box, "requirements.txt") == "clock\n"
+
+
+def test_a_second_handoff_leaves_out_the_files_of_the_first_and_lasts_as_long(box, agents):
+    """The recipients have no hooks, so the lines stay the giver's after each handoff."""
+    giver, _ = agents
+    giver.write("src/new.txt")
+    giver.run("synapse-git handoff bob")
+    giver.write("requirements.txt", "clock\n")
+    giver.run("synapse-git handoff eva")
+    claims = {claim["owner"]: claim for claim in box.synapse("status", "--json").json()["claims"]}
+    assert (claims["bob"]["paths"], claims["eva"]["paths"]) == (["src/new.txt"], ["requirements.txt"])
+    assert claims["eva"]["lease_expires_at"] >= claims["bob"]["lease_expires_at"]
+
+
+def test_a_handoff_without_changes_is_refused(agents):
+    giver, taker = agents
+    assert "has claimed nothing" in giver.run(f"synapse-git handoff {taker.name}", check=False).text
