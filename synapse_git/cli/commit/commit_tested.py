@@ -90,7 +90,7 @@ def check(
         raise _refused(
             f"the tests have changed {output.listed(compared.rewritten)} in the private copy, "
             "so they passed on other files than the commit would have",
-            "Bring those changes over with the `cp` that `alone` printed, or run the step that makes them in the "
+            "Bring those changes over as `alone` has described, or run the step that makes them in the "
             f"checkout. Then repeat the whole line. If the tests only write a report there, leave out {OPTION}",
         )
     paths = output.listed(compared.differing)

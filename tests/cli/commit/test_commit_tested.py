@@ -59,6 +59,13 @@ def test_a_change_after_the_test_run_is_named_in_the_refusal(project, change):
     assert "in old.txt." in text and "Repeat" in text and "leave out" not in text
 
 
+def test_no_copy_is_advised_for_a_file_with_another_agents_lines(project):
+    project.edit("ben", "long.txt", "line 9\n", "by ben\n")
+    assert "cp --" not in alone(project, "echo fixed >>long.txt").err
+    text = refusal(project)
+    assert "the tests have changed long.txt" in text and "`cp`" not in text
+
+
 @pytest.mark.parametrize("path", ["long.txt", "old.txt", "added.txt"])
 def test_changes_made_by_the_tests_must_be_copied_back_first(project, path):
     project.write("ana", "added.txt", "added\n")
