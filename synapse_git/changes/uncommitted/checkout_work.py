@@ -120,6 +120,10 @@ class Blob(NamedTuple):
     mode: int
     content: bytes | None
 
+    @property
+    def exists(self) -> bool:
+        return bool(self.mode)
+
 
 class TakenDoubt(NamedTuple):
     """A decision to count a file's doubtful changes as changes of ``agent``.
@@ -509,7 +513,7 @@ class Work:
     def leave_corrections(self, chosen: Chosen) -> None:
         """Count the chosen agents' lines that the user has replaced as part of those agents' changes again.
 
-        This is for a commit without the user's corrections.
+        Otherwise such a line would be missing from a commit or a copy of those agents' work.
         """
         self._uncorrected_agents = chosen
 

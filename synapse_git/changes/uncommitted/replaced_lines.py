@@ -1,4 +1,4 @@
-"""Recover an agent's uncommitted lines that the user has replaced, for a commit without the user's corrections.
+"""Recover an agent's uncommitted lines that the user has replaced, so that a commit does not silently lack them.
 
 A "correction" is the user's edit of an agent's uncommitted lines. After a small edit, the stored line owners still have
 the agent's text. After a larger edit, that text is only in the edit history's copy from before the user saved the file.
@@ -20,8 +20,8 @@ from synapse_git.history.storage.store import Store, Stored
 def added_to(state: FileState, chosen: Chosen, store: Store, newest_first: Iterable[Stored]) -> Ownership:
     """Return the file's line owners, with the chosen agents' replaced lines added back.
 
-    Each such line is inserted above its correction, and is marked as removed. ``newest_first`` are the recorded changes
-    of the file.
+    Each such line is inserted above its correction, and is marked as removed by it. A commit that includes the
+    correction drops the line again. ``newest_first`` are the recorded changes of the file.
 
     Raises: CheckoutError.
     """
@@ -71,6 +71,7 @@ def _with_lost(lines: Sequence[Line], before: Sequence[bytes], lost: Mapping[byt
             if text in block_texts[:insert_at]:
                 insert_at = block_texts.index(text)
             elif fingerprint(text) in lost:
-                block.insert(insert_at, Line(text, lost[fingerprint(text)], lines[corrections[0]].added_by))
+                agents = lost[fingerprint(text)]
+                block.insert(insert_at, Line(text, agents, lines[corrections[0]].added_by, corrects=agents))
         result[start:end] = block
     return result

@@ -145,8 +145,8 @@ def commit(
             mention_passed_on(context, work)
         partners = _check_writers(context, work, call, pathspecs)
         request = commit_plan.CommitSpec(names, pathspecs, force=force, without_corrections=no_corrections)
-        if no_corrections:
-            work.leave_corrections(written_by(*names))
+        # A line that the user has replaced must not silently drop out of the commit, however much it was changed.
+        work.leave_corrections(written_by(*names))
         if turns:
             work = TurnWork(work, _only_agent(names), turns)
         # The "partners" are other writers whose changes the user has approved for this commit. That approval does not

@@ -60,6 +60,9 @@ def refusal(context: Context, work: Work, request: CommitSpec, plan: Plan, call:
         fix = f"{fix}. If the earlier text holds no secret, add --force to commit it as it was"
     elif any(dependency.reason == "unparsed" for dependency in plan.ties):
         fix = " ".join([*_without_parser(context, work, request, plan, call), fix])
+    # The user has pasted a key over the agent's placeholder. Committing both together would publish that key.
+    if YOU in names_of(plan.others) and not commit_plan.plan(work, request._replace(without_corrections=True)).ties:
+        fix = f"If the earlier text holds no secret, add --no-corrections to commit it as it was. {fix}"
     if call.amended:
         fix = f"If another commit is made first, leave out --amend, since it would change that commit. {fix}"
     return refused(reason(context, own, plan), fix)

@@ -52,6 +52,7 @@ def choose(context: Context, work: Work, writers: Sequence[str], *, clean: bool)
     # Count the lines that have passed to another agent as that agent's. If an agent runs the command, also count the
     # user's edits of these writers' lines as theirs.
     apply_viewpoint(context, work, names)
+    work.leave_corrections(written_by(*names))
     work_access.take_corrections(context, work, names)
     tested = Tested(names)
     if not (writers or clean or YOU in names):

@@ -113,6 +113,7 @@ class Split:
         # Refuse while a Git operation, such as a rebase or merge, is unfinished.
         committing.check_possible(self.work.tree)
         commit = worktree.first_commit()
+        self.work.leave_corrections(written_by(request.writer))
         # When an agent runs `split`, the user's corrections of the writer's lines count as the writer's, and move too.
         if request.agent:
             self.work.take_corrections(written_by(request.writer))

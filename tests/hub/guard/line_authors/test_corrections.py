@@ -119,6 +119,25 @@ def test_the_users_commit_of_an_agents_work_leaves_corrections_out(box, agent):
     assert committed(box) == BASE + FUNCTION
 
 
+@pytest.mark.parametrize("value", ["DONE", "a-value-that-is-far-longer-than-the-whole-line-of-the-agent"])
+def test_a_replaced_line_does_not_drop_out_of_the_agents_work(box, agent, value):
+    written = 'import os\nNAME = "TODO"\nx = 1\n'
+    agent.write("new.py", written)
+    agent.event("Stop")
+    box.write("new.py", written.replace("TODO", value))
+    for command in (
+        ["commit", "-m", "new"],
+        ["commit", "-m", "new", "--turn", "1"],
+        ["split", "new", "--at", "../new"],
+    ):
+        refused = box.synapse(*command, "--of", agent.name)
+        assert refused.code == 1 and "new.py:2" in refused.text and "the line was rewritten" in refused.text
+        assert ("add --no-corrections" in refused.text) == (command[0] == "commit")
+    box.done("synapse-git", "alone", "--of", agent.name, "--", "grep", "-q", "TODO", "new.py")
+    box.done("synapse-git", "commit", "-m", "new", "--of", agent.name, "--of", "you", "--", "new.py")
+    assert box.run("git", "show", "HEAD:new.py").out == written.replace("TODO", value)
+
+
 def test_a_users_line_that_the_agent_later_surrounds_is_not_a_correction(box, agent):
     prompt(agent)
     agent.edit("cut.py", NOTE, f"import re\n{NOTE}import sys\n")
