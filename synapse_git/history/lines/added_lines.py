@@ -2,7 +2,10 @@
 
 Say Ana writes a new call over several lines, and Ben adds an argument on a line of its own. Ben has changed none of her
 lines, but he may be fixing her code. A "chain" is an expression that continues over several lines, as with
-``.filter(...)`` or ``&&``. Each further line is a "link". This module does no I/O.
+``.filter(...)`` or ``&&``. Each further line is a "link".
+
+`is_added_to_own_code` decides. It gets Ana's change as a `LineEdit`: the lines that she has ``replaced``, and those
+that she has ``written``. A "row" is an index into the latter. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -13,6 +16,7 @@ from functools import lru_cache
 from synapse_git.history.lines import code_items
 from synapse_git.history.lines.token_authors import MAX_BYTES, CodeAuthorship, LineEdit, Texts
 
+# Operators that join a line to the one above: at its start (`+ tax`, `?.name`), or at the end of the line above.
 _LEADING_OPERATOR = rb"\s*(?:\+ |\?\.)"
 _TRAILING_OPERATOR = (b"&&", b"||", b" +")
 
@@ -36,24 +40,27 @@ def is_added_to_own_code(change: LineEdit, row: int, added: Texts) -> bool:
     if not above or not inserted or sum(map(len, change.written)) > MAX_BYTES:
         return False
     opening_row = _enclosing_parenthesis_row(change.written, row)
+    # The new lines are an argument or a list element if brackets enclose them, or if a comma precedes or ends them.
     is_item = opening_row is not None or above[-1].endswith(b",") or inserted[-1].endswith(b",")
     is_link = _is_link(above[-1], inserted[0])
     if not (is_item or is_link):
         return False
     authorship = _authorship_of(change)
-    # ``wholly_own`` has the tokens of the statements, brackets and strings that the writer has begun.
+    # ``wholly_own`` has the tokens of the statements, brackets and strings that Ana has begun. If she has only wrapped
+    # a committed `connect(host)` over three lines, it is empty. Take those of her tokens that are above the insertion.
     own_tokens = {token for token in authorship.wholly_own if token.row < row}
 
     # Ana wrote `rows = query()` and `.filter(a)` below it, and Ben inserts `.limit(5)`. That adds to her code. It would
     # not if `rows = query()` were committed: two agents may each add links to such a chain.
     if is_link and any(_may_begin_chain(change.written[token.row], inserted[0]) for token in own_tokens):
         return True
-    # A parenthesis that only wraps a long expression has no token. Use the first token of its line to tell who wrote
-    # it.
+    # Ana wrote `total = (`, and Ben inserts a line before its `)`. A parenthesis that only wraps a long expression has
+    # no token. So the first token of its line, `total`, tells who wrote it.
     line_start = next((token for token in authorship.tokens if token.row == opening_row), None)
     if line_start in own_tokens:
         return True
-    # A pair of brackets is one token, and only such a token has ``items``.
+    # Ana has opened a bracket above the insertion, and it closes below the insertion or outside her change. A pair of
+    # brackets is one token, and only such a token has ``items``.
     brackets = [token for token in own_tokens if token.items]
     is_in_own_brackets = any(bracket.closing_row is None or bracket.closing_row >= row for bracket in brackets)
     return is_item and is_in_own_brackets
@@ -83,6 +90,7 @@ def _is_link(above: bytes, text: bytes) -> bool:
 
 
 def _may_begin_chain(text: bytes, link: bytes) -> bool:
+    """Return true if ``text`` may be the first line of the chain that ``link`` continues, as `rows = query()` is."""
     return not _is_continuation(text) and _indent(text) <= _indent(link)
 
 

@@ -78,6 +78,8 @@ def with_anchors(
     depth = min(_depth(block[row]) for row in code_rows)
     for row, group in groupby(removals, lambda removal: removal.row):
         run = list(group)
+        # The removals in `run` lie between the rows `row - 1` and `row`. Attach them to the lower one if it moves and
+        # is not past the block's last code, and else to the upper one.
         anchor = row if row in moved_rows and row <= last else row - 1
         if anchor not in moved_rows or not first <= row <= last + 1:
             continue

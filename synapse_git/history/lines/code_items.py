@@ -11,6 +11,7 @@ import re
 from collections.abc import Iterator, Sequence
 
 # The patterns are compiled at their first use, since most commands never need them.
+# A string on one line, with an optional prefix: `"text"`, `f'{x}'`.
 _STRING = rb"""(?<![\w\\])[bBfFrRuU]{0,2}(?:"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*')"""
 # `//` starts a comment in many languages, but divides in Python. It counts as a comment only if no operand precedes it,
 # or if words follow it.
@@ -149,6 +150,7 @@ class _Reader:
             self._add_line(row, text)
 
     def _add_line(self, row: int, text: bytes) -> None:
+        # At the top level and inside braces, a new line begins a new item. Inside `(` or `[`, only a separator does.
         bracket, _, _ = self.open[-1]
         if bracket == b"{" and not continues_statement(text):
             self._end_item()
@@ -184,12 +186,13 @@ class _Reader:
             self._end_item()
             return
         _, closed, _ = self.open.pop()
+        # A layout bracket shares the enclosing token. Any other bracket has its own, whose text now becomes `()`.
         if closed is not self._parent:
             closed.text += closer
             closed.closing_row = row
         elif closer == b")" and len(closed.items) > 1 and not closed.items[-1]:
-            # This closes a tuple that was wrapped in parentheses. Its trailing comma must not join it to the next
-            # statement.
+            # This closes a wrapped tuple such as the lines `return (`, `a,`, `b,` and `)`. The comma after `b` must not
+            # join it to the next statement.
             closed.items[-2][-1].has_comma = False
 
 

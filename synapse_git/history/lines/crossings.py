@@ -1,30 +1,32 @@
 """Keep a rename complete when it also changes a line that another writer has not committed yet.
 
 Say Ana replaces HEAD's line `f(old)` with `f(old, 1)`. Ben then renames `old` to `new` everywhere, also in her line. A
-rename or reformatting of somebody else's line is a "touch-up". If Ben commits without Ana's edit, HEAD's line must
-become `f(new)`. So the history gets that line, as added by Ben and removed by Ana, although the file never had it. Such
-a line is a "crossing"; see `Line.is_crossing`. This module does no I/O.
+rename or reformatting of somebody else's line is a "touch-up", and leaves the line hers. If Ben commits without Ana's
+edit, HEAD's line must become `f(new)`. So the file's list of lines gets that line, although the file never had it:
+
+    f(old)       from HEAD       removed by Ben
+    f(new)       added by Ben    removed by Ana    the "crossing"
+    f(new, 1)    added by Ana
+
+A crossing goes directly below its line of HEAD; see also `Line.is_crossing`. `with_crossings` adds, updates and
+drops crossings after a write. `FRESH` stands for the writer of that write, who is filled in later. This module does no
+I/O.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from itertools import groupby
+from collections.abc import Collection, Sequence
+from itertools import groupby, pairwise
 
-from synapse_git.history.lines import (
-    line_order,
-    line_touch_ups,
-)
+from synapse_git.history.lines import line_matching, line_order, line_touch_ups
 from synapse_git.history.lines.line_touch_ups import TouchUp
-from synapse_git.history.lines.marked_lines import (
-    FRESH,
-    Line,
-    is_changed,
-)
+from synapse_git.history.lines.marked_lines import FRESH, Line, is_changed
 
 
-def with_crossings(lines: Sequence[Line], touch_ups: Sequence[TouchUp]) -> list[Line]:
+def with_crossings(lines: Sequence[Line], touch_ups: Sequence[tuple[Line, TouchUp]]) -> list[Line]:
     """Return ``lines`` with ``touch_ups`` repeated on the lines of HEAD that the touched-up lines have replaced.
+
+    ``touch_ups`` has each touch-up of the current write, with the element of ``lines`` that it has produced.
 
     This is the case from the top of the file:
 
@@ -32,46 +34,81 @@ def with_crossings(lines: Sequence[Line], touch_ups: Sequence[TouchUp]) -> list[
     >>> ana, ben = frozenset({Writer(("Ana",))}), frozenset({Writer(("Ben",))})
     >>> rename = TouchUp(ben, before=(b"f(old, 1)",), after=(b"f(new, 1)",), earlier=(None,))
     >>> lines = [Line(b"f(old)", removed_by=ana), Line(b"f(new, 1)", added_by=ana, touch_up=rename)]
-    >>> [line.text for line in with_crossings(lines, [rename])]
+    >>> [line.text for line in with_crossings(lines, [(lines[1], rename)])]
     [b'f(old)', b'f(new)', b'f(new, 1)']
     """
-    new_touch_up_ids = {*map(id, touch_ups)}
+    # Look lines up by identity, since an equal line elsewhere in the file may not have been touched by this write.
+    touch_up_by_line_id = {id(line): touch_up for line, touch_up in touch_ups}
     result: list[Line] = []
+    # A touch-up affects only the removed lines in its own block of consecutive changed lines.
     for _, group in groupby(lines, is_changed):
         block = list(group)
-        touched_up = [line for line in block if id(line.touch_up) in new_touch_up_ids]
+        touched_up = [(line, touch_up_by_line_id[id(line)]) for line in block if id(line) in touch_up_by_line_id]
+        indented_by = _indentation_sources(block) if touched_up else {}
         for line in block:
-            # ``crossing`` is the touch-up repeated on this removed line, and ``crossing.after[0]`` is the resulting
-            # text.
-            crossing = _crossing(line, touched_up) if line.removed_by else None
-            if crossing is None:
-                result.append(line)
-            elif not line.added_by:
-                # A line of HEAD: the current write replaces it with a crossing, which the original remover removes.
-                # `FRESH` stands for the current writer, who is filled in later.
-                result.append(line._replace(removed_by=FRESH))
-                result.append(Line(crossing.after[0], FRESH, line.removed_by, crossing))
-            elif line.is_crossing and result[-1].text == crossing.after[0]:
-                # Ana has edited her line again, and Ben renames `new` back to `old`. The crossing `f(new)` goes, and
-                # `f(old)` is again removed by Ana.
-                result[-1] = result[-1]._replace(removed_by=line.removed_by)
-            elif line_order.overlap(line.added_by, crossing.by):
-                # Ben renames `new` to `newer`. The removed line `f(new)` is his own, and just becomes `f(newer)`.
-                result.append(line._replace(text=crossing.after[0]))
+            if line.removed_by and (repeated := _repeated_touch_up(line, touched_up, indented_by.get(id(line), ()))):
+                _append_touched_up(result, line, repeated)
             else:
                 result.append(line)
     return result
 
 
-def _crossing(removed: Line, touched_up: Sequence[Line]) -> TouchUp | None:
+def _indentation_sources(block: Sequence[Line]) -> dict[int, tuple[int, ...]]:
+    """Map the id of each removed line in ``block`` to the ids of the lines whose new indentation it follows.
+
+    Ana has edited `first()` and `second()`, and Ben puts only her `first(1)` under an `if`. HEAD's `first()` is
+    indented with that line, but HEAD's `second()` is not. If Ana has replaced lines by quite different ones, they
+    follow the first of those. A line that she has only deleted follows any of her lines in the block.
+    """
+    sources: dict[int, tuple[int, ...]] = {}
+    present = [line for line in block if not line.removed_by and line.text.strip()]
+    for remover in {line.removed_by for line in block if line.removed_by}:
+        removed = [line for line in block if line.removed_by == remover]
+        added = [line for line in present if line_order.overlap(line.added_by, remover)]
+        pairs = line_matching.edited_pairs([line.text for line in removed], [line.text for line in added])
+        sources |= {id(removed[old]): (id(added[new]),) for old, new in pairs}
+        # Go through the lines between each two pairs.
+        for (old, new), (next_old, next_new) in pairwise([(-1, -1), *pairs, (len(removed), len(added))]):
+            followed = added[new + 1 : next_new][:1] or added
+            sources |= dict.fromkeys(map(id, removed[old + 1 : next_old]), tuple(map(id, followed)))
+    return sources
+
+
+def _append_touched_up(result: list[Line], removed: Line, touch_up: TouchUp) -> None:
+    """Append the line ``removed`` to ``result`` with ``touch_up`` applied. This adds, updates or drops a crossing."""
+    [new_text] = touch_up.after
+    if not removed.added_by:
+        # Ben renames `old` to `new`, and `removed` is HEAD's `f(old)`. It now counts as removed by Ben. The crossing
+        # `f(new)` is added by Ben, and removed by Ana.
+        result += [removed._replace(removed_by=FRESH), Line(new_text, FRESH, removed.removed_by, touch_up)]
+    elif removed.is_crossing and result[-1].text == new_text:
+        # Ben renames `new` back to `old`, and `removed` is the crossing `f(new)`. It would equal HEAD's line above it,
+        # so it is dropped. HEAD's line counts as removed by Ana again.
+        result[-1] = result[-1]._replace(removed_by=removed.removed_by)
+    elif line_order.overlap(removed.added_by, touch_up.by):
+        # Ben renames `new` to `newer`, and `removed` is a line that he has added himself, such as the crossing
+        # `f(new)`. It just becomes `f(newer)`.
+        result.append(removed._replace(text=new_text))
+    else:
+        # `removed` is an uncommitted line of another writer. It keeps the text that its writer would commit.
+        result.append(removed)
+
+
+def _repeated_touch_up(
+    removed: Line, touched_up: Sequence[tuple[Line, TouchUp]], indented_by: Collection[int]
+) -> TouchUp | None:
     """Return the touch-up that ``removed`` would have got if it were still in the file, or None if it is unaffected.
 
-    Only the touch-ups of lines that its remover added are considered.
+    If Ana has removed the line, only the touch-ups of lines that Ana has added are tried. The first touch-up that
+    changes the text is used. Only the lines with the ids ``indented_by`` pass on their indentation, so they go first.
     """
-    for line in touched_up:
+    for line, touch_up in sorted(touched_up, key=lambda pair: id(pair[0]) not in indented_by):
+        # If Ben renames `new` back to `old`, that reversal is not stored with Ana's line. It must only take back what
+        # his first rename did. So it leaves HEAD's lines alone, even a line that happens to contain `new`.
+        is_reversal = touch_up is not line.touch_up
         # `overlap` is true if the two sets may have a writer in common.
-        if line.touch_up and line_order.overlap(line.added_by, removed.removed_by):
-            text = line_touch_ups.repeated_on(removed.text, line.touch_up)
+        if (removed.added_by or not is_reversal) and line_order.overlap(line.added_by, removed.removed_by):
+            text = line_touch_ups.repeated_on(removed.text, touch_up, indents=id(line) in indented_by)
             if text != removed.text:
-                return TouchUp(line.touch_up.by, (removed.text,), (text,), (None,))
+                return TouchUp(touch_up.by, before=(removed.text,), after=(text,), earlier=(None,))
     return None

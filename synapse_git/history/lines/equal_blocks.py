@@ -1,11 +1,13 @@
 """Find the blocks that removed and added lines have in common, in order to detect moved code.
 
+Say Ben deletes a function in one place, and adds the same lines in another. `pair_lines` says which added line is which
+removed line, so that each line can keep its owner.
+
 A block is at least three equal lines in a row, since two files can have shorter idioms in common by chance. Only lines
 with words count, and layout is ignored. Imports do not count, as files often share those by chance too. The first line
 of a function or class counts twice, since it contains a name.
 
-Start at `pair_lines`. Lines are compared by their "fingerprint": their text without what a formatter changes.
-This module does no I/O.
+Lines are compared by their "fingerprint": their text without what a formatter changes. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -33,7 +35,7 @@ _MAX_PLACES = 20
 _MAX_ROUNDS = 10
 
 Runs = Sequence[Sequence[bytes]]
-"""Several runs of consecutive lines."""
+"""Several runs of consecutive lines, such as the removed lines of each hunk. A block lies within one run."""
 
 
 class RunPosition(NamedTuple):
@@ -100,6 +102,7 @@ def pair_lines(removed: Runs, added: Runs, min_lines: int = MIN_LINES) -> dict[R
             # Skip the block if a longer one has taken some of its removed lines. The next round may find another match.
             if None in old.keys[removed_start : removed_start + length]:
                 continue
+            # The block was found by the lines that count. Diff it to pair its blank lines, brackets and imports too.
             sources, targets = old.take(removed_start, length), new.take(added_start, length)
             source_code = [old.unpaired[position] for position in sources]
             target_code = [new.unpaired[position] for position in targets]
@@ -117,12 +120,17 @@ class _Side:
         keys: the result of `code_of` for each line that counts towards a block. The first line of a definition has
             two keys. None marks the end of a run, or a line that is already part of a block.
         unpaired: the fingerprints of all lines that have no partner yet.
+
+    In these two runs, the blank line and the import get no key:
+
+    >>> _Side([[b"def f():", b"", b"  run()"], [b"import os"]]).keys
+    [b'deff():', b'deff():', b'run()', None, None]
     """
 
     def __init__(self, runs: Runs) -> None:
         self.keys: list[bytes | None] = []
         self.unpaired: dict[RunPosition, bytes] = {}
-        self._positions: list[RunPosition] = []
+        self._positions: list[RunPosition] = []  # for each key, the position of its line
         for run, texts in enumerate(runs):
             for row, text in enumerate(texts):
                 self.unpaired[RunPosition(run, row)] = fingerprint(text)
@@ -139,6 +147,8 @@ class _Side:
     def take(self, start: int, length: int) -> list[RunPosition]:
         """Mark a block as used, and return its lines, with the blank lines, brackets and imports in and around it."""
         self.keys[start : start + length] = [None] * length
+        # Take all lines between the key before the block and the key after it. There is always a key after it, since
+        # each run ends with None.
         run, end_row = self._positions[start + length]
         first_row = 0
         if start and self._positions[start - 1].run == run:
@@ -149,6 +159,7 @@ class _Side:
 
 def _blocks(old: _Side, new: _Side, min_lines: int) -> Iterator[_Block]:
     """Go through ``new``, and yield the longest block at each position. Two blocks may overlap in ``old``."""
+    # Index `old` by each stretch of `min_lines` keys, to look up where a block of `new` could begin in it.
     places = defaultdict[tuple[bytes | None, ...], list[int]](list)
     for start in range(len(old.keys)):
         if None not in old.opening(start, min_lines):

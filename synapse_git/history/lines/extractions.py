@@ -1,7 +1,10 @@
 """Recognise code that was extracted into a new function.
 
-One or two lines that are removed in one place and added in another may be equal by chance. But they were really moved
-if a call has replaced them, and the called function contains them.
+One or two lines that are removed in one place and added in another may be equal by chance. But say `os.remove(path)` is
+replaced by `clean_up(path)`, and a new function `clean_up` contains that line. Then the line was really moved.
+`new_calls` finds the call, and `NewFunctions.pair_lines` finds the line in the function.
+
+The added lines come as `Runs`: several lists of consecutive lines. A "row" is an index into one such list.
 
 This code runs in hooks, so it uses regular expressions and indentation instead of a parser. This module does no I/O.
 """
@@ -93,6 +96,7 @@ def is_reworded(text: bytes, originals: Iterable[bytes]) -> bool:
     old = [_expression(original) for original in originals]
     if any(line_matching.similar_pairs([new], old)):
         return True
+    # `a * b` has none of the names of `price * count`, but both have the shape `_ * _`.
     has_operator = bool(re.search(rb" [-+*/%<>=!&|]+ ", new))
     return has_operator and _shape(new) in map(_shape, old)
 

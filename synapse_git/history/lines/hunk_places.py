@@ -1,7 +1,11 @@
 """Diff two versions of a file, and use the lines' owners to place a hunk that fits at several positions.
 
 Among repeated lines, an insertion or deletion can slide up or down and still give the same text. But its position
-decides whose lines it affects. In both public functions, ``live`` is the file's present lines, each with who added it.
+decides whose lines it affects. If Ana and Ben have each added a line `retry()`, and Ben deletes one, a plain diff may
+say that he deleted hers.
+
+Both public functions give each position a cost, and `_at_cheapest_places` picks the lowest. ``live`` is the lines that
+are in the file now, each with who added it. A `Hunk` replaces the lines ``start:end`` by ``new``.
 This module does no I/O.
 """
 
@@ -9,14 +13,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from synapse_git.history.lines import (
-    definition_diff,
-    line_matching,
-)
+from synapse_git.history.lines import definition_diff, line_matching
 from synapse_git.history.lines.line_matching import Hunk
-from synapse_git.history.lines.marked_lines import (
-    Line,
-)
+from synapse_git.history.lines.marked_lines import Line
 from synapse_git.history.lines.writers import NOBODY, Writer
 
 
@@ -40,7 +39,7 @@ def placed_hunks(live: Sequence[Line], texts: Sequence[bytes], writer: Writer) -
         return sum(not adder.overlaps(writer) for adder in NOBODY.union(*adders))
 
     old = [line.text for line in live]
-    return _slid(definition_diff.hunks(old, texts), old, count_disturbed_writers)
+    return _at_cheapest_places(definition_diff.hunks(old, texts), old, count_disturbed_writers)
 
 
 def hunks_against(head: Sequence[bytes], live: Sequence[Line]) -> list[Hunk]:
@@ -60,20 +59,22 @@ def hunks_against(head: Sequence[bytes], live: Sequence[Line]) -> list[Hunk]:
 
     texts = [line.text for line in live]
     result, shift = [], 0
-    # Diff from the file to HEAD, so that the hunks refer to lines with owners. Then reverse each hunk.
-    for start, end, removed in _slid(definition_diff.hunks(texts, head), texts, cost):
+    # Diff from the file to HEAD, so that the hunks refer to lines with owners. Then reverse each hunk. `shift` is what
+    # to add to an index in the file to get the index in HEAD.
+    for start, end, removed in _at_cheapest_places(definition_diff.hunks(texts, head), texts, cost):
         result.append(Hunk(start + shift, start + shift + len(removed), texts[start:end]))
         shift += len(removed) - (end - start)
     return result
 
 
-def _slid(hunks: list[Hunk], old: Sequence[bytes], cost: Callable[[Hunk], int]) -> list[Hunk]:
+def _at_cheapest_places(hunks: list[Hunk], old: Sequence[bytes], cost: Callable[[Hunk], int]) -> list[Hunk]:
     """Slide each hunk to the position with the lowest cost. At least one unchanged line stays between two hunks."""
     for index, hunk in enumerate(hunks):
         if cost(hunk):
             low = hunks[index - 1].end + 1 if index else 0
             high = hunks[index + 1].start - 1 if index + 1 < len(hunks) else len(old)
             places = list(line_matching.equivalent_hunks(hunk, old, low, high))
+            # Cost alone could pick a hunk that has the end of one function and the start of the next.
             whole_blocks = [place for place in places if not _starts_inside_a_block(place, old)]
             hunks[index] = min(whole_blocks or places, key=cost)
     return hunks

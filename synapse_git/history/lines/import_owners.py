@@ -1,8 +1,15 @@
 """Work out who added or removed each name of an import statement, so that each can be committed alone.
 
-Say HEAD has `from m import a`. Ana adds `b` to the line, and Ben then adds `c`. A file's line history (a list of
-`Line`) keeps all three versions, each with who added and who removed it. `find` reads from them who added which name.
-An imported name is called an "entry".
+Say HEAD has `from m import a`. Ana adds `b` to the line, and Ben then adds `c`. The file's line history, a list of
+`Line`, keeps all three versions::
+
+    text                    added_by  removed_by
+    from m import a                   Ana         nobody added it, so it is HEAD's
+    from m import a, b      Ana       Ben
+    from m import a, b, c   Ben                   nobody removed it, so it is the present version
+
+`find` reads from them who added which name. An imported name is an "entry" (`Imported`), and its ``alias`` is the name
+that it gets in the file. A `Statement` is one version: its ``text``, its ``entries``, and the ``row`` where it begins.
 
 Line by line, Ben's version depends on Ana's. But the order of such changes does not matter. So `reordered` can rewrite
 the statement's history as if Ben had added `c` first. The code that works on whole lines can then commit his change, or
@@ -102,32 +109,35 @@ def find(lines: Sequence[Line]) -> dict[Hashable, ChangedImport]:
     >>> find(lines)
     {}
     """
-    # These are the intermediate versions, which are neither in HEAD nor in the file now.
-    replaced = _read(lines, lambda line: bool(line.added_by and line.removed_by))
+    # The intermediate versions, such as `from m import a, b`, are neither in HEAD nor in the file now.
+    intermediate = _read(lines, lambda line: bool(line.added_by and line.removed_by))
     changed = []
     for present in _read(lines, lambda line: not line.removed_by):
         has_changed = any(map(is_changed, lines[present.indexes[0] : present.indexes[-1] + 1]))
-        if has_changed or _earlier_versions(lines, present, replaced):
+        if has_changed or _earlier_versions(lines, present, intermediate):
             changed.append(present)
-    if not changed and not replaced:
+    if not changed and not intermediate:
         return {}
-    # A line that nobody added is a line of HEAD, so this puts HEAD's statements first.
-    earlier = [*_read(lines, lambda line: not line.added_by), *replaced]
-    versions = [_earlier_versions(lines, present, earlier) for present in changed]
-    for last in reversed(replaced):
-        # Ana added `import os`, and Ben deleted that line. An empty statement stands for the present version.
-        if not any(last in own_versions for own_versions in versions):
-            row = len(line_owners.current(lines[: last.indexes[0]]))
+
+    # `earlier_of[n]` has the earlier versions of `changed[n]`, beginning with HEAD's.
+    all_earlier = [*_read(lines, lambda line: not line.added_by), *intermediate]
+    earlier_of = [_earlier_versions(lines, present, all_earlier) for present in changed]
+    for version in reversed(intermediate):
+        # Ana added `import os`, and Ben deleted that line. So it is a version of no present statement. Add an empty
+        # statement to stand for the present version.
+        if not any(version in earlier for earlier in earlier_of):
+            row = len(line_owners.current(lines[: version.indexes[0]]))
             changed.append(_Located(Statement(row, b"", {}), ()))
-            versions.append(_earlier_versions(lines, last, earlier))
+            earlier_of.append(_earlier_versions(lines, version, all_earlier))
+
     by_key = {}
-    for present, own_versions in zip(changed, versions, strict=True):
+    for present, earlier in zip(changed, earlier_of, strict=True):
         # `from m import a, b` was split into `from m import a` and `from m import b`. Both have the same earlier
         # version, which cannot be reordered for one of them alone. So both are left out.
-        is_split = any(
-            version in others for version in own_versions for others in versions if others is not own_versions
-        )
-        statement = None if is_split else _with_owners(lines, present, own_versions)
+        of_other_statements = [version for others in earlier_of if others is not earlier for version in others]
+        if any(version in of_other_statements for version in earlier):
+            continue
+        statement = _with_owners(lines, present, earlier)
         if statement and not _is_rewritten(statement, lines):
             by_key[statement.key] = statement
     return by_key
@@ -192,17 +202,19 @@ def reorder_through(lines: Sequence[Line], texts: Sequence[bytes], *, is_head: b
     statements = import_statements.read(texts)
 
     def choose(changed: ChangedImport) -> FirstChanges | None:
+        # If `texts` lacks the statement, the version to pass through is an empty one.
         target = changed.counterpart(statements) or Statement(0, b"", {})
-        # Two functions each have a new `import os`, and one was committed. Only a diff can tell which.
+        # The history already ends in the present version, so that needs no reordering unless it was committed. Even
+        # then, two functions may each have a new `import os`. Only a diff can tell which of them was committed.
         if target.text == changed.statement.text and (not is_head or _is_repeated(target, lines)):
             return None
         changed_in_target = changed.in_head.symmetric_difference(target.entries)
-        known_writers = {entry: retraction.added_by for entry, retraction in changed.retracted.items()} | dict(
-            changed.changes
-        )
-        if not changed_in_target or not changed_in_target <= known_writers.keys():
+        writers_of = {entry: retraction.added_by for entry, retraction in changed.retracted.items()}
+        writers_of.update(changed.changes)
+        # The target has just HEAD's entries, or it is `from m import a, z` and no writer here has added `z`.
+        if not changed_in_target or not changed_in_target <= writers_of.keys():
             return None
-        owners = {entry: writers for entry, writers in known_writers.items() if entry in changed_in_target}
+        owners = {entry: writers for entry, writers in writers_of.items() if entry in changed_in_target}
         return FirstChanges(dict.fromkeys(owners, NOBODY) if is_head else owners, target)
 
     return reordered(lines, choose)
@@ -235,15 +247,15 @@ def _earlier_versions(lines: Sequence[Line], present: _Located, candidates: Sequ
             versions.append(other)
         elif not other.statement.entries.keys().isdisjoint(present.statement.entries):
             both = [*other.indexes, *present.indexes]
-            if all(
-                is_changed(lines[index]) for index in range(min(both), max(both) + 1) if index not in present.indexes
-            ):
+            rest_of_span = (lines[index] for index in range(min(both), max(both) + 1) if index not in present.indexes)
+            if all(map(is_changed, rest_of_span)):
                 versions.append(other)
     return versions
 
 
 def _with_owners(lines: Sequence[Line], present: _Located, earlier: Sequence[_Located]) -> ChangedImport | None:
     """Work out who changed each entry of a statement. Return None if its history cannot be divided by entry."""
+    # Collect the lines of all versions. The present version of a deleted statement has no indexes.
     indexes = set(range(present.indexes[0], present.indexes[-1] + 1) if present.indexes else ())
     in_head: set[Imported] = set()
     for version in earlier:
@@ -251,22 +263,27 @@ def _with_owners(lines: Sequence[Line], present: _Located, earlier: Sequence[_Lo
         if not lines[version.indexes[0]].added_by:
             in_head.update(version.statement.entries)
     own_lines = {index: lines[index] for index in sorted(indexes)}
-    renames = _renames(own_lines.values())
     # Give up unless the collected lines that are still in the file make up exactly this statement.
     if b"".join(line_owners.current(own_lines.values())) != present.statement.text:
         return None
+
     retracted = _retracted(own_lines, in_head, [*earlier, present])
+    retracted_words = words(b" ".join(entry.path for entry in retracted))
     # Ana wrote `from m import a, b  # slow`, and Ben's version lacks the comment. No entry stands for that change, so
-    # give up. The name of a retracted entry may be missing.
-    if present.indexes and _lost_words(list(own_lines.values())) - words(b" ".join(entry.path for entry in retracted)):
+    # give up. If his version only lacks her `b`, the retracted entry stands for the change.
+    if present.indexes and _lost_words(list(own_lines.values())) - retracted_words:
         return None
-    # Ana added `load`, and Ben renamed it to `read`. That entry has two writers, so give up. An entry's ``alias`` is
-    # the name that it gets in the file.
-    if not {old for old, _ in renames} <= {entry.alias for entry in in_head}:
+    # Ana added `load`, and Ben renamed it to `read`. That entry has two writers, so give up.
+    renames = _renames(own_lines.values())
+    if not {old_name for old_name, _ in renames} <= {entry.alias for entry in in_head}:
         return None
-    renamers = {name: writers for swap, writers in renames.items() for name in swap}
+
+    # Ana added `b` to `from m import a, load`, and Ben then renamed `load` to `read`. The line is still hers, but it is
+    # he who has removed the entry `load` and added `read`.
+    renamers = {name: writers for old_and_new, writers in renames.items() for name in old_and_new}
     changes = {}
     for entry in sorted(in_head.symmetric_difference(present.statement.entries)):
+        # An entry of HEAD was removed along with the last line that had it. A new entry came with the first such line.
         lines_with_entry = _lines_with(entry, own_lines, [*earlier, present])
         writers = lines_with_entry[-1].removed_by if entry in in_head else lines_with_entry[0].added_by
         changes[entry] = renamers.get(entry.alias, writers)
@@ -274,7 +291,7 @@ def _with_owners(lines: Sequence[Line], present: _Located, earlier: Sequence[_Lo
     # line.
     if not all(changes.values()):
         return None
-    # A deleted statement has no indexes. It matters only if one writer has removed another writer's entry.
+    # A deleted statement matters only if one writer has removed another writer's entry.
     if not present.indexes and not retracted:
         return None
     versions = [old.statement for old in earlier]
@@ -353,17 +370,19 @@ def _lost_words(lines: Sequence[Line]) -> set[bytes]:
 def _history(changed: ChangedImport, first: FirstChanges) -> list[Line] | None:
     """Build a new line history for the statement: the ``first`` changes, then the others, one write for each writer.
 
-    Return None if the text of an intermediate version cannot be produced.
+    With Ben's `c` first, the writes turn HEAD's `from m import a` into `from m import a, c`, and then into
+    `from m import a, b, c`. Return None if the text of such a version cannot be produced.
     """
     history = line_owners.from_head(line.text for line in changed.lines.values() if not line.added_by)
     rest = {entry: writers for entry, writers in changed.changes.items() if entry not in first.owners}
+    # Ana added `b`, and Ben removed it. If her addition is among the first changes, his removal has to follow.
     for entry in sorted(changed.retracted.keys() & first.owners.keys()):
         rest[entry] = changed.retracted[entry].removed_by
-    known = [*filter(None, [first.result]), *changed.earlier]
+    known_versions = [*filter(None, [first.result]), *changed.earlier]
     entries = set(changed.in_head)
-    for writers, toggled in (*_by_writer(first.owners), *_by_writer(rest)):
-        entries ^= toggled
-        text = _text_with_entries(changed.statement, entries, known)
+    for writers, changed_entries in (*_by_writer(first.owners), *_by_writer(rest)):
+        entries ^= changed_entries  # a change adds an entry that is missing, and removes one that is there
+        text = _text_with_entries(changed.statement, entries, known_versions)
         if text is None:
             return None
         # A change without writers counts as committed, so its result becomes HEAD's version.
@@ -411,9 +430,10 @@ def _replaced(lines: Sequence[Line], changed: ChangedImport, history: Sequence[L
     in_head = [index for index, line in changed.lines.items() if not line.added_by]
     first_present = next((index for index, line in changed.lines.items() if not line.removed_by), end)
     above, below = list(lines[:start]), list[Line]()
-    # A hunk lists all its removed lines before its added lines. If two adjacent imports have changed, the order is: old
-    # `from m`, old `from n`, new `from m`, new `from n`. So a line of the other statement lies between this statement's
-    # versions. Move each such line above or below the new history.
+    # If two adjacent imports have changed, the list has: old `from m`, old `from n`, new `from m`, new `from n`. So a
+    # line of the other statement lies between this statement's versions, and must move above or below the new history.
+    # A line of HEAD keeps its order relative to this statement's lines in HEAD. Any other line keeps its order relative
+    # to the present version.
     for index in range(start, end):
         line = lines[index]
         if index in changed.lines:

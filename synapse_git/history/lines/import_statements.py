@@ -17,6 +17,7 @@ from typing import NamedTuple
 from synapse_git.history.lines import line_matching
 
 # The patterns are compiled at their first use.
+# The start of a line that may begin an import, after any BOM and indentation. One of `_FORMS` must match from there.
 _START = rb"(?m)^(?:\xef\xbb\xbf)?[ \t]*+(?=from |import\b|use |pub\b|(?:const|let|var) +(?:\{|[\w$]+ *= *require))"
 _COMMENT = rb"(?:#|//)[^\r\n]*+|/\*.*?\*/"
 _END = rb"[ \t]*;?[ \t]*(?:%b)?\r?(?:\n|\Z)" % _COMMENT
@@ -46,6 +47,8 @@ _FORMS = {
     # `import f "fmt"`, or several paths in parentheses
     "go": rb'import *(?P<names>%b|(?:[\w.]+ +)?"[^"\n]+")' % _IN_PARENTHESES,
 }
+# `_TOKEN` splits the `names` of a form. It matches a comment, the opening of a group (`std::io::{`), a `}`, or one
+# entry (`path`, `sep as s`, `f "fmt"`).
 _PIECE = rb'(?:"[^"\n]*"|[\w$.:*\x80-\xff]+)'
 _TOKEN = rb"%b|(?P<group>[\w:]*\{)|\}|(?P<name>%b(?: +%b)*)" % (_COMMENT, _PIECE, _PIECE)
 _WORD = rb"[\w$\x80-\xff]+"

@@ -1,12 +1,12 @@
 """Check that the code which a writer has added is still intact after somebody else's edit.
 
-This is the part of `kept_words` that compares code. It works on the "items" that `code_items` reads. An item is a
-statement, an argument or an element of a list. It is a list of tokens, and a pair of brackets is one token that has
-items of its own.
+Say Ana has changed `get(url)` to `get(url, retries=3)`. The tokens of `retries=3` are her "own" tokens. They are intact
+after Ben makes the line `get(url, retries=3, timeout=5)`, but not in `get(url, retries=3 * n)`, which may be a fix of
+her code. `kept_words` asks `ItemMatcher.corrected_rows` which of the two has happened.
 
-"Own" tokens are those that the writer has added. Say Ana has changed `get(url)` to `get(url, retries=3)`. The tokens of
-`retries=3` are her own. They are intact in `get(url, retries=3, timeout=5)`, but not in `get(url, retries=3 * n)`.
-This module does no I/O.
+The code comes as "items" from `code_items.read`. An item is a statement, an argument or an element of a list. It is a
+list of tokens, and a pair of brackets is one token that has ``items`` of its own. So Ana's line is the item
+`[get, ()]`, and its second token has the items `[url]` and `[retries, =, 3]`. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ from synapse_git.history.lines.token_authors import LIST_END, compared, list_sta
 OPERATOR_WORDS = rb"(?i:not|and|or|xor|in|is|if|else|unless|for|await|new|typeof|instanceof|lambda|yield|as)"
 """Matches a keyword that changes the value of the expression next to it."""
 
+# These count as operators too, since adding one changes the result of a query.
 _SQL_CONDITIONS = (b"WHERE", b"HAVING", b"LIMIT")
 # These signs join names and compute nothing, so they do not count as operators.
 _JOINERS = (b".", b":", b"=", b"->")
@@ -35,7 +36,7 @@ class ItemMatcher:
         own: the tokens that the writer has added.
         wholly_own: the tokens of the statements, brackets and strings that the writer has begun. Nothing may be added
             to these.
-        gone: the token texts that occur less often in the later version.
+        gone: the token texts that occur less often in the later version, such as a name that was renamed.
     """
 
     def __init__(self, own: set[Token], wholly_own: set[Token], gone: Collection[bytes]) -> None:
@@ -61,6 +62,7 @@ class ItemMatcher:
             own_tokens = self._own_tokens_in(item)
             if not own_tokens:
                 continue
+            # Search `new` for an item that has all of these tokens, below the item that was matched last.
             needed_keys = set(map(_match_key, own_tokens))
             for index in range(search_start, len(new)):
                 is_candidate = depth < _MAX_DEPTH and needed_keys <= keys_by_new_item[index]
@@ -91,6 +93,7 @@ class ItemMatcher:
 
     def _is_content_intact(self, old: Token, new: Token, depth: int) -> bool:
         """Compare what is inside of two tokens that the diff has paired: the items in brackets, or a string's text."""
+        # Ana wrote the whole call `query(open=True)`. Its brackets must keep exactly their contents.
         if old in self._wholly_own:
             if old.text != new.text:
                 return False
@@ -98,30 +101,36 @@ class ItemMatcher:
         # Equal texts may still be brackets with different contents, so compare the items inside.
         if old.text == new.text:
             return not self.corrected_rows(old.items, new.items, depth + 1)
+        # The text has changed, as when Ben makes the string `"a, b, c"` into `"a, b, c, d"`.
         return self._may_replace([old], [new]) or _is_longer_list(old.text, new.text)
 
     def _may_replace(self, old: Item, new: Item) -> bool:
-        """Return true if replacing the tokens ``old`` with ``new`` leaves the writer's own tokens intact."""
-        # Say the writer's `retries=3` has become `retries=5, timeout=3`. The second item looks like the writer's with
-        # another name. But `retries` is still there, so nothing was renamed, and this is a different item.
+        """Return true if replacing the tokens ``old`` with ``new`` leaves the writer's own tokens intact.
+
+        Ben may rename `get` in Ana's `get(url, retries=3)`. He may not replace her tokens, or bring in an operator.
+        """
+        # Ana changed `retries=1` to `retries=3`, and Ben makes that `retries=5, timeout=3`. The second item looks like
+        # hers with another name. But `retries` is still there, so nothing was renamed, and this is a different item.
         still_occurs = any(token.text not in self._gone for token in old if token.is_word or token.is_string)
         return not (still_occurs or self._own_tokens_in(old) or any(map(_is_operator, new)))
 
     def _may_insert(self, item: Item, position: int, inserted: Item) -> bool:
         """Return true if inserting tokens at ``position`` of ``item`` leaves the writer's own tokens intact."""
         before = item[:position]
-        # The writer added the argument `retries=3`, and it becomes `retries=3 * n`. Such an addition to the writer's
-        # own item may be a fix. The same goes for an HTML tag that the writer has begun.
+        # Ana added the whole argument `retries=3`, and Ben makes it `retries=3 * n`. That may be a fix. The same goes
+        # for an addition to an HTML tag that she has begun.
         is_in_own_tag = b"<" in texts_of(self._own.intersection(before))
         if is_in_own_tag or self._own.issuperset(item):
             return False
+        # Ben adds `-> int` to her `def f(a, b):`, or appends `c` after the `b` that she added in `OBJS = a b`.
         is_return_type = inserted[0].text == b"->" and item[-1].text == b":"
         if is_return_type or _are_items_without_commas(item, position, inserted):
             return True
+        # Ana changed `x = load(path)` to `x = read(path)`, and Ben puts `io.` directly before her word.
         neighbours = item[max(position - 1, 0) : position + 1]
         if not self._own.isdisjoint(neighbours):
             return False
-        # `get(url, retries=3).text` does something else with the result of the writer's code.
+        # Ben may put `x =` before her `get(url, retries=3)`. But `.text` or `or default` after it changes the result.
         is_attribute_of_own_code = inserted[0].text == b"." and bool(self._own_tokens_in(before))
         return not (is_attribute_of_own_code or any(map(_is_operator, inserted)))
 

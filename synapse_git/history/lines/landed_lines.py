@@ -1,7 +1,9 @@
 """Recognise a write that reverts what a landing has changed in a file.
 
 A "landing" brings commits into a checkout, and so updates its files. A program that still has a file's earlier content
-may then write that stale content back. This module does no I/O.
+may then write that stale content back. Say a landing adds `limit = 30`, and an editor then saves its old buffer, which
+lacks that line. `between` notes what the landing has changed, and `LandedLines.are_reverted` judges the later write.
+This module does no I/O.
 """
 
 from __future__ import annotations

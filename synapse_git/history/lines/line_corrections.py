@@ -1,8 +1,12 @@
 """Find the user's corrections of an agent's lines, in one hunk of a saved file.
 
-A correction replaces an agent's uncommitted lines, or is inserted between two of them. It remains the user's change,
-but it is included in that agent's commit. This can only be seen at the time of the save, so the result is stored with
-each line, in `Line.corrects`. This module does no I/O.
+Say the agent Ana has written `limit = 30` and not committed it, and the user changes that to `limit = 25` in an editor.
+That is a "correction": it remains the user's change, but it is included in Ana's commit. So is a line that the user
+inserts between two of Ana's lines. This can only be seen at the time of the save, so the result is stored with each
+line: its ``corrects`` names Ana.
+
+Start at `find`. `Writers` is a set of agents or the user, and `NOBODY` is the empty set. A line is "significant" if it
+has a letter or digit. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -16,7 +20,7 @@ from synapse_git.history.lines.writers import NOBODY, Writers
 
 
 class Correctable(line_order.Marked, Protocol):
-    """A `line_owners.Line`."""
+    """A `line_owners.Line`. It has no ``added_by`` if it is HEAD's, and no ``removed_by`` if it is in the file now."""
 
     @property
     def corrects(self) -> Writers: ...
@@ -50,20 +54,21 @@ def find(leaving: Mapping[int, Correctable], arriving: Mapping[int, bytes], arou
     if around and arriving:
         return Corrections(dict.fromkeys(leaving, around), dict.fromkeys(arriving, around))
     removed = {index: _agents_of(line) for index, line in leaving.items()}
-    replaced = [_agents_of(line) for line in leaving.values() if is_significant(line.text)]
-    if not any(replaced):
+    agents_by_line = [_agents_of(line) for line in leaving.values() if is_significant(line.text)]
+    # The hunk replaces no agent's code, so its new lines correct nobody.
+    if not any(agents_by_line):
         return Corrections(removed, {})
     # The user has replaced Ana's `limit = 30` and nobody else's code. The replacement need not resemble her line.
-    if all(line_order.overlap(agents, replaced[0]) for agents in replaced):
-        return Corrections(removed, dict.fromkeys(_replacement(leaving, arriving), replaced[0]))
-    # The hunk replaces an agent's lines together with other lines. A new line then counts as a correction only if it is
-    # an edited version of an agent's line.
+    if all(line_order.overlap(agents, agents_by_line[0]) for agents in agents_by_line):
+        return Corrections(removed, dict.fromkeys(_replacement(leaving, arriving), agents_by_line[0]))
+    # The hunk replaces an agent's lines together with other lines, as in the example above. A new line then counts as a
+    # correction only if it is an edited version of an agent's line. `edited_pairs` pairs such similar lines.
     old_indexes, new_indexes = list(leaving), list(arriving)
     old_texts = [line.text for line in leaving.values()]
     corrections = Corrections({}, {})
-    for at_old, at_new in edited_pairs(old_texts, list(arriving.values())):
-        old, new = old_indexes[at_old], new_indexes[at_new]
-        corrections.removed[old] = corrections.added[new] = removed[old]
+    for old_row, new_row in edited_pairs(old_texts, list(arriving.values())):
+        old_index, new_index = old_indexes[old_row], new_indexes[new_row]
+        corrections.removed[old_index] = corrections.added[new_index] = removed[old_index]
     return corrections
 
 
@@ -78,15 +83,19 @@ def _replacement(leaving: Mapping[int, Correctable], arriving: Mapping[int, byte
     """
     indexes, new_texts = list(arriving), list(arriving.values())
     old_texts = [line.text for line in leaving.values()]
-    blanks = [at for at, text in enumerate(new_texts) if not text.strip()]
-    if not blanks or not all(map(bytes.strip, old_texts)):
+    blank_rows = [row for row, text in enumerate(new_texts) if not text.strip()]
+    # If the old lines had a blank line too, a new blank line does not mark a separate addition.
+    if not blank_rows or any(not text.strip() for text in old_texts):
         return indexes
-    edits = [at_new for _, at_new in edited_pairs(old_texts, new_texts)]
-    if not edits:
-        # Blank lines at the end, as a formatter adds them, separate nothing.
-        return [] if any(map(bytes.strip, new_texts[blanks[0] :])) else indexes[: blanks[0]]
-    start = max((at + 1 for at in blanks if at < edits[0]), default=0)
-    end = min((at for at in blanks if at > edits[-1]), default=len(indexes))
+    edited_rows = [new_row for _, new_row in edited_pairs(old_texts, new_texts)]
+    if not edited_rows:
+        # `limit = 30` became `run()`, a blank line and `def main():`. Neither part resembles it, so neither counts. But
+        # blank lines at the very end, as a formatter adds them, separate nothing.
+        has_several_parts = any(text.strip() for text in new_texts[blank_rows[0] :])
+        return [] if has_several_parts else indexes[: blank_rows[0]]
+    # Take the edited lines, and their neighbours up to the nearest blank line on each side.
+    start = max((row + 1 for row in blank_rows if row < edited_rows[0]), default=0)
+    end = min((row for row in blank_rows if row > edited_rows[-1]), default=len(indexes))
     return indexes[start:end]
 
 
@@ -96,9 +105,7 @@ def enclosing_agents(above: Iterable[Correctable], below: Iterable[Correctable])
     ``above`` and ``below`` each begin with the line nearest to the hunk.
     """
     upper = _nearest(above)
-    if line_order.overlap(upper, _nearest(below)):
-        return upper
-    return NOBODY
+    return upper if line_order.overlap(upper, _nearest(below)) else NOBODY
 
 
 def _nearest(lines: Iterable[Correctable]) -> Writers:

@@ -1,6 +1,14 @@
 """Compare two lists of lines: find what changed, and which new line is an old line reformatted or edited.
 
-This module does no I/O.
+`hunks` is the plain diff. It says that `limit = 30` went and `limit = 25` came, but not that one is an edit of the
+other. The history needs to know that, to keep track of who owns a line. So these functions pair old and new lines:
+
+- `equal_pairs`: the line is unchanged.
+- `rewrapped`: `f(a, b)` was wrapped over two lines, or such lines were joined.
+- `merges`: `from m import a` and `from m import b` became `from m import a, b`.
+- `edited_pairs` and `similar_pairs`: `limit = 30` became `limit = 25`. Only the first keeps the order of the lines.
+
+"Layout" is what a formatter changes; see `fingerprint`. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -142,6 +150,7 @@ def equivalent_hunks(hunk: Hunk, old: Sequence[bytes], low: int, high: int) -> I
     yield hunk
     if hunk.new and hunk.start < hunk.end:
         return
+    # Shift up, and then down. For an insertion, `new` rotates with each step. For a deletion, it stays empty.
     start, end, new = hunk
     while start > low and old[start - 1] == (new[-1] if new else old[end - 1]):
         start, end, new = start - 1, end - 1, new and [new[-1], *new[:-1]]
@@ -211,10 +220,10 @@ def _layout_pairs(old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[int,
     old_rows, new_rows = ([row for row, line in enumerate(side) if is_significant(line)] for side in (old, new))
     same = equal_pairs([old_keys[row] for row in old_rows], [new_keys[row] for row in new_rows])
     significant = [(old_rows[at_old], new_rows[at_new]) for at_old, at_new in same]
-    return _filled(significant, old_keys, new_keys, equal_pairs)
+    return _with_gaps_paired(significant, old_keys, new_keys, equal_pairs)
 
 
-def _filled(
+def _with_gaps_paired(
     known: Sequence[tuple[int, int]],
     old: Sequence[bytes],
     new: Sequence[bytes],
@@ -299,6 +308,7 @@ def similar_pairs(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[
     from difflib import SequenceMatcher  # slow to load, and most commands only read the history
 
     unpaired = [index for index, line in enumerate(new) if is_significant(line)]
+    # To limit the work, compare each old line with at most `window` of the unpaired new lines.
     window = max(1, _MAX_COMPARISONS // max(1, len(old)))
     matcher = SequenceMatcher(None, b"", b"", autojunk=False)
     for index, line in enumerate(old):
@@ -324,14 +334,21 @@ def edited_pairs(old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[int, 
     if not old or not new:
         return []
     # First pair the lines that are equal apart from layout. Then align the lines between each two such pairs.
-    return _filled(_layout_pairs(old, new), old, new, _aligned)
+    return _with_gaps_paired(_layout_pairs(old, new), old, new, _aligned)
 
 
 def _aligned(old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[int, int]]:
     """Return the ascending pairs of old and new indexes that have the highest total likeness.
 
-    A pair must have the same first word, or be the same code with other names: `result = f(x)` is not an edit of
-    `return f(x)`. That is not required if every old line resembles the new line at the same index.
+    A pair must have the same first word, or be the same code with other names:
+
+    >>> _aligned([b"limit = 30", b"result = f(x)", b"f(x)"], [b"limit = 25", b"return f(x)", b"g(x)", b"stop()"])
+    [(0, 0), (2, 2)]
+
+    That is not required if both sides are equally long, and every old line resembles the new line at the same index:
+
+    >>> _aligned([b"limit = 30", b"result = f(x)"], [b"limit = 25", b"return f(x)"])
+    [(0, 0), (1, 1)]
     """
     old_letters, new_letters = [*map(_letter_pairs, old)], [*map(_letter_pairs, new)]
     same_index_pairs = [(index, index) for index in range(len(old))]
@@ -346,19 +363,21 @@ def _aligned(old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[int, int]
     new_words = [*map(_first_word, new)]
     old_skeletons, new_skeletons = [*map(_skeleton, old)], [*map(_skeleton, new)]
     # Dynamic programming, as for a longest common subsequence. `best[n]` has the highest total likeness, and its pairs,
-    # for the old lines so far and the first n new lines.
+    # for the old lines so far and the first n new lines. `next_best` is the same with one more old line.
     best: list[tuple[float, tuple[tuple[int, int], ...]]] = [(0.0, ())] * (len(new) + 1)
     for at_old, word in enumerate(map(_first_word, old)):
-        row = best[:1]
+        next_best = best[:1]
         for at_new, (total, pairs) in enumerate(best[:-1]):
-            choices = [row[-1], best[at_new + 1]]
-            is_alike = old_skeletons[at_old] == new_skeletons[at_new] and _is_renamed(old[at_old], new[at_new])
-            may_pair = is_alike or word == new_words[at_new] or (all_match_by_index and at_old == at_new)
-            fallback_likeness = _MIN_LIKENESS / 2 if is_alike else 0.0
+            # Leave the new line unpaired, or the old line. The third choice, below, is to pair the two.
+            choices = [next_best[-1], best[at_new + 1]]
+            is_renamed = old_skeletons[at_old] == new_skeletons[at_new] and _is_renamed(old[at_old], new[at_new])
+            may_pair = is_renamed or word == new_words[at_new] or (all_match_by_index and at_old == at_new)
+            # A renamed line is paired even if it shares too few letters, but it scores lower than any similar line.
+            fallback_likeness = _MIN_LIKENESS / 2 if is_renamed else 0.0
             if may_pair and (likeness := _likeness(old_letters[at_old], new_letters[at_new]) or fallback_likeness):
                 choices.append((total + likeness, (*pairs, (at_old, at_new))))
-            row.append(max(choices, key=lambda choice: choice[0]))
-        best = row
+            next_best.append(max(choices, key=lambda choice: choice[0]))
+        best = next_best
     return list(best[-1][1])
 
 

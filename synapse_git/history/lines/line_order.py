@@ -9,7 +9,9 @@ that a "replacement": a run of removed lines, and the added lines that follow it
 and Ana's change is undone. The list `-a -b +A +x +B` gives `a b x`, which is wrong. `-a +A +x -b +B` gives `a x b`.
 
 So a removed line goes directly before the added line that is an edit of it. This is called "pairing" the lines. If
-there is no such edit, a run of removed lines goes before the run that replaces it. This module does no I/O.
+there is no such edit, a run of removed lines goes before the run that replaces it. `_paired` does that, so read it
+first. It relies on `edited_pairs`, which gives the indexes of each old line and of the new line that resembles it.
+This module does no I/O.
 """
 
 from __future__ import annotations
@@ -91,6 +93,7 @@ def interleaved(lines: Sequence[Line], hunks: Sequence[Hunk], writers: Writers) 
         overlapping = [hunk for hunk in hunks if hunk.start < end_in_file and hunk.end > start_in_file]
         if not added or not overlapping:
             continue
+        # Pair the lines if Ben writes inside Ana's replacement, or if Ana's own hunk also takes in lines below it.
         reaches_beyond = overlapping[-1].end > end_in_file
         if reaches_beyond or not overlap(added[0].added_by, writers):
             result[start : first_added + len(added)] = _paired(lines[start:first_added], added)
@@ -177,7 +180,8 @@ def _unordered_with(
     own_added = [index for index, line in enumerate(added) if overlap(line.added_by, writers)]
     if not own_added:
         return
-    # Only other writers' lines that lie between the first and the last line of this change are in doubt.
+    # Only other writers' lines that lie between the first and the last line of this change are in doubt. With Ana's
+    # `-a +A`, these are Ben's `-b` in `-a -b +A`, and his `+x` in `-a +x +A`.
     others_removed = sorted(set(range(own_removed[0], len(removed))) - set(own_removed))
     others_added = sorted(set(range(own_added[-1])) - set(own_added))
     if not others_removed and not others_added:
@@ -186,15 +190,16 @@ def _unordered_with(
     pairs = edited_pairs([removed[index].text for index in own_removed], [added[index].text for index in own_added])
     edit_of = {own_removed[old_number]: own_added[new_number] for old_number, new_number in pairs}
 
-    # If the first added line is an edit of a removed line, it has that line's place. Whatever was removed above that
-    # place is then known to be above all the added lines.
+    # Take `-a -b -c +C`, where Ben removed `b`, and the rest is Ana's. Her first added line is an edit of `c`, so it
+    # has the place of `c`. Ben's `b` was above that place, and so is known to be above all her added lines.
     starts_with_edit = own_added[0] in edit_of.values()
     first_edited = min(edit_of) if starts_with_edit else -1
     for index in others_removed:
         if index > first_edited:
             yield writers, removed[index].removed_by
 
-    # Likewise, if the last removed line has an edit, whatever was added below that edit is below all the removed lines.
+    # Likewise in `-a +A +x +y`, where Ben added `x`, and the rest is Ana's. Her last removed line has the edit `A`.
+    # Ben's `x` is below that edit, and so is known to be below all her removed lines.
     last_edit = edit_of.get(own_removed[-1], len(added))
     for index in others_added:
         if index < last_edit:
@@ -226,7 +231,8 @@ def _leading_lines_of_one_writer(added: Sequence[Line]) -> list[Line]:
 def _paired(removed: Sequence[Line], added: Sequence[Line]) -> list[Line]:
     """Merge the two halves of a replacement, so that each edited line is directly before its edit.
 
-    A removed line is paired only if it was removed by the writer of the first added line.
+    So `-a -b +A +B` becomes `-a +A -b +B`. A removed line is paired only if it was removed by the writer of the first
+    added line.
     """
     candidates = [index for index, line in enumerate(removed) if overlap(line.removed_by, added[0].added_by)]
     pairs = edited_pairs([removed[index].text for index in candidates], [line.text for line in added])
@@ -267,7 +273,8 @@ def _insertion_point(old: Sequence[Marked], below: Marked | None, writers: Write
     else:
         point = end
 
-    # A "crossing" is a variant of the line above it, with another writer's rename applied. Keep it next to that line.
+    # Ana changed HEAD's `f(a)`, and Ben renamed `a` to `b` in her version. The list then has the "crossing" `f(b)`
+    # directly below `f(a)`, to show his rename without her change. Do not insert between those two.
     is_before_crossing = 0 < point < len(old) and old[point].is_crossing and old[point].removed_by
     return point + 1 if is_before_crossing else point
 
@@ -275,8 +282,14 @@ def _insertion_point(old: Sequence[Marked], below: Marked | None, writers: Write
 def _start_of_earlier_versions(above: Sequence[Marked], line: Marked | None) -> int:
     """Return the index in ``above`` at which the earlier versions of ``line`` begin, or its length if there are none.
 
-    The earlier versions are the lines directly above that the writer of ``line`` has removed, then the lines that the
-    writers of those lines have removed, and so on.
+    Here Ben's `x = 3` has replaced Ana's `x = 2`, which had replaced `x = 1`. The line that Cy removed is unrelated:
+
+    >>> from synapse_git.history.lines.marked_lines import Line
+    >>> from synapse_git.history.lines.writers import Writer
+    >>> ana, ben, cy = (frozenset({Writer((name,))}) for name in ("ana", "ben", "cy"))
+    >>> above = [Line(b"run()", removed_by=cy), Line(b"x = 1", removed_by=ana), Line(b"x = 2", ana, removed_by=ben)]
+    >>> _start_of_earlier_versions(above, Line(b"x = 3", added_by=ben))
+    1
     """
     start = len(above)
     adders = line.added_by if line else NOBODY

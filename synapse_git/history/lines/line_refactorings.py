@@ -1,10 +1,18 @@
 """Find the committed lines that a writer has only reformatted, or in which it has only renamed something.
 
-A rename or a formatter changes such "refactored lines" all over a project. They belong to that writer, but they contain
-nothing that others could build on or destroy. So they do not make one writer's commit depend on another's.
+Say Ana renames `load` to `read` all over a project, and so changes HEAD's `load(path)` to `read(path)`. That
+"refactored line" is hers, but it has nothing that others could build on or destroy. If Ben then makes it
+`read(path, mode)`, his commit need not wait for hers. `find_originals` recognises such lines, so read it first.
 
-The functions take a file's line history, which includes removed lines. A "swap" is the replacement of one name by
-another within a line. This module does no I/O.
+The functions take a file's line history, which includes removed lines. After Ben's edit, it is::
+
+    text               added_by  removed_by
+    load(path)                   Ana         the "original": a line of HEAD, which nobody has added
+    read(path)         Ana       Ben         the refactored line
+    read(path, mode)   Ben
+
+`line_order.overlap` is true if two sets of writers may have a writer in common. A `Swap` is the replacement of one name
+by another within a line, here of `load` (``swap.old``) by `read` (``swap.new``). This module does no I/O.
 """
 
 from __future__ import annotations
@@ -15,7 +23,7 @@ from itertools import groupby, pairwise
 
 from synapse_git.history.lines import line_matching, line_order, line_touch_ups
 from synapse_git.history.lines.line_matching import indentation
-from synapse_git.history.lines.line_owners import Line, is_reformatted
+from synapse_git.history.lines.line_owners import Line, current, is_changed, is_reformatted
 from synapse_git.history.lines.line_touch_ups import Swap
 
 # Characters and name styles that mark a line as code. A line of prose has none of them.
@@ -40,12 +48,14 @@ def find_originals(block: Sequence[Line]) -> dict[int, bytes]:
         originals = [line.text for line in block if not line.added_by and line_order.overlap(line.removed_by, writers)]
         added = [index for index, line in enumerate(block) if line.added_by == writers]
         texts = [block[index].text for index in added]
+        # A swap that the writer has made more than once in this block counts as a rename.
         renames = line_touch_ups.repeated_swaps(zip(originals, texts, strict=False))
         # Pair the lines that differ only in names and layout. Accept every swap here, since `_is_refactoring` judges
         # them.
-        for old, new in line_touch_ups.pairs(originals, texts, lambda _: True) if originals else ():
-            if _is_refactoring(originals[old], texts[new], renames):
-                originals_by_index[added[new]] = originals[old]
+        pairs = line_touch_ups.pairs(originals, texts, is_rename=lambda _: True) if originals else []
+        for original_row, text_row in pairs:
+            if _is_refactoring(originals[original_row], texts[text_row], renames):
+                originals_by_index[added[text_row]] = originals[original_row]
     return originals_by_index
 
 
@@ -62,18 +72,19 @@ def free_to_replace(lines: Sequence[Line], new: Sequence[bytes]) -> set[bytes]:
     >>> free_to_replace(lines, new=[b"top = min(a, b, c)\n"])
     set()
     """
-    blocks = ([*block] for _, block in groupby(lines, lambda line: bool(line.added_by or line.removed_by)))
+    blocks = ([*block] for _, block in groupby(lines, is_changed))
     changes = [(original, block[index].text) for block in blocks for index, original in find_originals(block).items()]
-    repeated = line_touch_ups.repeated_swaps(changes)
-    live = [line.text for line in lines if not line.removed_by]
+    original_of = {text: original for original, text in changes}
+    renames = line_touch_ups.repeated_swaps(changes)
+    present = current(lines)
     free = set[bytes]()
-    originals = {text: original for original, text in changes}
-    for hunk in line_matching.hunks(live, new) if changes else ():
-        names = line_touch_ups.names_in(b" ".join(hunk.new))
-        for text in filter(originals.__contains__, live[hunk.start : hunk.end]):
-            swaps = line_touch_ups.swaps(originals[text], text) or ()
-            # A keyword swap only changes the keyword of a declaration, such as `var` to `const`.
-            if all(swap in repeated or swap.new in names or line_touch_ups.is_keyword_swap(swap) for swap in swaps):
+    for hunk in line_matching.hunks(present, new) if changes else ():
+        new_names = line_touch_ups.names_in(b" ".join(hunk.new))
+        for text in filter(original_of.__contains__, present[hunk.start : hunk.end]):
+            swaps = line_touch_ups.swaps(original_of[text], text) or ()
+            # Nothing is lost if Ana has made the swap in several places, if the new lines keep her name, or if she has
+            # only changed the keyword of a declaration, such as `var` to `const`.
+            if all(swap in renames or swap.new in new_names or line_touch_ups.is_keyword_swap(swap) for swap in swaps):
                 free.add(text)
     return free
 
@@ -81,9 +92,7 @@ def free_to_replace(lines: Sequence[Line], new: Sequence[bytes]) -> set[bytes]:
 def replaced(lines: Sequence[Line]) -> Iterator[int]:
     """Yield the indexes of the refactored lines that another writer has replaced. HEAD's version precedes each.
 
-    A line that was only reformatted, or is part of a rename, also counts if it was removed without a replacement.
-
-    Here Ana has renamed `load`, and Ben has then added an argument:
+    This is the case from the top of the file:
 
     >>> from synapse_git.history.lines.writers import Writer
     >>> ana, ben = frozenset({Writer(("Ana",))}), frozenset({Writer(("Ben",))})
@@ -92,15 +101,15 @@ def replaced(lines: Sequence[Line]) -> Iterator[int]:
     [1]
     """
     for index, (original, line) in enumerate(pairwise(lines), start=1):
-        replaced_head_then_was_removed = (
-            not original.added_by and line.removed_by and line_order.overlap(original.removed_by, line.added_by)
-        )
-        if not replaced_head_then_was_removed:
+        replaces_head = not original.added_by and line_order.overlap(original.removed_by, line.added_by)
+        if not (replaces_head and line.removed_by):
             continue
-        # A "crossing" was never in the file. It only shows a rename or reformatting applied to HEAD's line.
+        # Ana made `x=1` into `x = 1`. That line counts even if Ben has simply deleted it. So does a "crossing", which
+        # was never in the file: it only shows a rename or reformatting applied to HEAD's line.
         needs_no_replacement = line.is_crossing or is_reformatted(original, line)
         if not (needs_no_replacement or find_originals([original, line])):
             continue
+        # Ana changed a name. If Ben has simply deleted her line, it counts only if she uses the new name elsewhere too.
         if needs_no_replacement or _has_replacement(lines, index) or _is_part_of_rename(lines, index):
             yield index
 
@@ -133,10 +142,10 @@ def _is_refactoring(original: bytes, text: bytes, renames: set[Swap]) -> bool:
 
 def _has_replacement(lines: Sequence[Line], index: int) -> bool:
     """Return true if the remover of this line added a line, which is still there, in the same run of changed lines."""
-    for step in (1, -1):
-        at = index + step
-        while 0 <= at < len(lines) and (lines[at].added_by or lines[at].removed_by):
+    for direction in (1, -1):
+        at = index + direction
+        while 0 <= at < len(lines) and is_changed(lines[at]):
             if not lines[at].removed_by and line_order.overlap(lines[at].added_by, lines[index].removed_by):
                 return True
-            at += step
+            at += direction
     return False

@@ -2,7 +2,11 @@
 
 Say Ana adds a line, and Ben renames a variable in it. The line stays Ana's, and Ben's change is only noted on it as a
 `TouchUp`. To commit Ana's work without Ben's rename, the two changes must be told apart. `separated` rewrites the
-file's list of `Line` as if Ben had removed Ana's line and added his own. This module does no I/O.
+file's list of `Line` as if Ben had removed Ana's line and added his own.
+
+That list includes removed lines, and each line has the writers that it was ``added_by`` and ``removed_by``. A `TouchUp`
+says that the writers ``by`` have turned the texts ``before`` into ``after``. Both are tuples, since reformatting may
+wrap or join lines. A "group" is the lines that one touch-up has produced. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -44,12 +48,10 @@ def separated(lines: Sequence[Line], is_separate: IsSeparate) -> list[Line]:
         if reads_as(group, line.touch_up.after):
             result += [*lines[next_index:index], *_separated_group(group, line.touch_up, is_separate)]
             next_index = index + len(group)
-    # The newly made lines that are marked as removed are the originals. The renamer removed them, and the editor had
-    # added them.
-    renamers_and_editors = {
-        (line.removed_by, line.added_by) for line in set(result).difference(lines) if line.removed_by
-    }
-    return _without_crossings([*result, *lines[next_index:]], renamers_and_editors)
+    # In the example, `f(a)` is a newly made line that Ben, the renamer, has removed, and that Ana, its author, added.
+    newly_made = set(result).difference(lines)
+    renamers_and_authors = {(line.removed_by, line.added_by) for line in newly_made if line.removed_by}
+    return _without_crossings([*result, *lines[next_index:]], renamers_and_authors)
 
 
 def reads_as(group: Sequence[Line], texts: Sequence[bytes]) -> bool:
@@ -80,8 +82,8 @@ def _separated_group(group: Sequence[Line], touch_up: TouchUp, is_separate: IsSe
     (['cy'], (None,))
     """
     if touch_up.renames() and not is_separate(group[0], touch_up):
-        # Ben indented Ana's `f(a)`, and Cy renamed `a` to `b`. If Cy's rename stays part of the line, Ben's change
-        # cannot be separated either: the text before it has the old name.
+        # Take the opposite order: Ana's `f(a)` was indented first, and then `a` was renamed to `b`. If the rename stays
+        # part of the line, the indentation cannot be separated either, because the text before it has the old name.
         return group
     texts = _with_ending_of(group[-1].text, touch_up)
     # Rebuild the lines as they were before this touch-up, each with the touch-up that it had then. In the example, that
@@ -104,14 +106,14 @@ def _separated_group(group: Sequence[Line], touch_up: TouchUp, is_separate: IsSe
     return [*original_lines, *renamed_lines]
 
 
-def _without_crossings(lines: Sequence[Line], crossed: set[tuple[Writers, Writers]]) -> list[Line]:
+def _without_crossings(lines: Sequence[Line], renamers_and_authors: set[tuple[Writers, Writers]]) -> list[Line]:
     """Drop the crossings of the renames that were just separated.
 
     Say Ana changes HEAD's ``f(a)`` to ``f(a, 1)``, and Ben renames ``a`` to ``b``. The list then also has a "crossing",
     ``f(b)``: HEAD's line with only Ben's rename. Once the rename is recorded as a replacement of Ana's line, it no
     longer changes HEAD's line. So the crossing goes, and HEAD's line counts as removed by Ana.
 
-    ``crossed`` has a pair for each separated line: who renamed something in it (Ben), and who had added it (Ana).
+    ``renamers_and_authors`` has a pair for each separated line: who changed it (Ben), and who had added it (Ana).
 
     These are the lines of the example, when the rename has been separated::
 
@@ -126,8 +128,8 @@ def _without_crossings(lines: Sequence[Line], crossed: set[tuple[Writers, Writer
         repeats_head = line.is_crossing and bool(result) and not result[-1].added_by
         # The crossing's adder is the renamer, Ben. Find whose lines his rename was separated from: Ana's. The crossing
         # goes only if one of those writers is its remover. `overlap` is true if two sets may have a writer in common.
-        editors = (editor for renamer, editor in crossed if overlap(line.added_by, renamer))
-        if repeats_head and overlap(line.removed_by, NOBODY.union(*editors)):
+        authors = (author for renamer, author in renamers_and_authors if overlap(line.added_by, renamer))
+        if repeats_head and overlap(line.removed_by, NOBODY.union(*authors)):
             result[-1] = result[-1]._replace(removed_by=line.removed_by)
         else:
             result.append(line)

@@ -1,11 +1,12 @@
 """Decide whether a change of a line is only a touch-up, or a rewrite.
 
-An uncommitted line keeps its owner when another agent only touches it up. A "touch-up" changes only the layout outside
-of strings, the keyword of a declaration (`var` to `const`), or a name that is being renamed.
+Say Ana has written `load(path)` and not committed it. If Ben indents the line, or renames `load` to `read` everywhere,
+it stays her line. That is a "touch-up": it changes only the layout outside of strings, the keyword of a declaration
+(`var` to `const`), or a name that is being renamed. Start reading at `is_touch_up`.
 
 A "swap" is the replacement of one name by another. It is a rename if the writer makes it in several places. A swap in
 only one place, such as `min` to `max`, is a rewrite. The "shape" of a line is what remains without its names and
-layout. Start reading at `is_touch_up`. This module does no I/O.
+layout, so `load(path)` and `read( url )` have the same shape. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -162,16 +163,16 @@ def is_made_in(swap: Swap, before: bytes, after: bytes) -> bool:
     return any(swap in _swaps(old, new) for old in lost for new in by_shape[touch_up_key(old)][:_MAX_CANDIDATES])
 
 
-def repeated_on(text: bytes, touch_up: TouchUp) -> bytes:
-    """Apply the renames and the change of indentation of ``touch_up`` to another line, ``text``.
+def repeated_on(text: bytes, touch_up: TouchUp, *, indents: bool) -> bytes:
+    """Apply the renames of ``touch_up`` to another line, ``text``. With ``indents``, also its change of indentation.
 
-    >>> repeated_on(b"f(a)", TouchUp(frozenset(), (b"f(a, 1)",), (b"  f(b, 1)",), (None,)))
+    >>> repeated_on(b"f(a)", TouchUp(frozenset(), (b"f(a, 1)",), (b"  f(b, 1)",), (None,)), indents=True)
     b'  f(b)'
     """
     names = {swap.old: swap.new for swap in touch_up.renames()}
     text = re.sub(_NAME, lambda name: names.get(name[0], name[0]), text)
     before, after = indentation(touch_up.before[0]), indentation(touch_up.after[0])
-    if text.strip() and text.startswith(before):
+    if indents and text.strip() and text.startswith(before):
         return after + text.removeprefix(before)
     return text
 
@@ -182,6 +183,7 @@ def pairs(old: Sequence[bytes], new: Sequence[bytes], is_rename: IsRename) -> li
     >>> pairs([b"f(a)", b"x = 1"], [b"x = 2", b"f(b)"], is_rename=lambda swap: True)
     [(0, 1)]
     """
+    # For each shape, the indexes of its old lines and those of its new lines.
     by_shape = defaultdict[tuple[bytes, ...], tuple[list[int], list[int]]](lambda: ([], []))
     for side, lines in enumerate((old, new)):
         for index, line in enumerate(lines):
@@ -240,6 +242,7 @@ def _closest(
     >>> list(_closest([b"load(path)"], [b"save(url)", b"read(path)"], old_indexes=[0], new_indexes=[0, 1]))
     [(0, 1)]
     """
+    # The n-th old line is compared only with the new lines that are at most `slack` places from the n-th.
     slack = min(abs(len(old_indexes) - len(new_indexes)), _MAX_CANDIDATES)
     distances = (
         (len(_swaps(old[at_old], new[at_new])), at_old, at_new)

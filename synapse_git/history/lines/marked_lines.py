@@ -1,7 +1,14 @@
 """Represent a file as a list of lines, each marked with who added it and who removed it.
 
 The list has the lines of HEAD and the uncommitted lines, in order. A removed line can stay in the list, so that one
-writer's changes can be committed or undone without the others'. `with_only` shows how.
+writer's changes can be committed or undone without the others'. If Ana changes HEAD's `limit = 30`, the list has::
+
+    text         added_by  removed_by
+    limit = 30             Ana
+    limit = 25   Ana
+
+Both columns are sets of writers, and `line_order.overlap` is true if two such sets may have a writer in common. Read
+`Line` first, and then `with_only`, which builds the file with only some writers' changes.
 
 A "touch-up" is a change of only a line's layout, its declaration's keyword, or a name that is being renamed. A line's
 "fingerprint" is its text without what a formatter changes. A line is "significant" if it has a letter or digit, unlike
@@ -73,7 +80,7 @@ STORED_FIELDS = Line._fields.index("is_moved")
 
 
 class Undone(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A change by ``owners`` that is no longer in the file.
+    """A change by ``owners`` that is no longer in the file, as after Ben has overwritten the file without it.
 
     Attributes:
         added: the fingerprints of the lines that the change had added.
@@ -179,6 +186,7 @@ def is_foreign(line: Line, writer: Writer) -> bool:
 
     No line is foreign to the user, because any change that the user makes to a line makes it the user's.
     """
+    # ``how`` is "git" for a line that a merge or rebase wrote, and the user is the writer without ``agents``.
     is_authored = bool(line.added_by) and all(owner.how != "git" for owner in line.added_by)
     return is_authored and bool(writer.agents) and not line_order.overlap(line.added_by, frozenset({writer}))
 
@@ -196,8 +204,8 @@ def live_bounds(lines: Sequence[Line]) -> list[int]:
 def removers_at(lines: Sequence[Line], index: int) -> Writers:
     """Return who has taken the line at ``index`` out of the file.
 
-    If a removed crossing (see `Line.is_crossing`) follows the line, the line itself is marked with the writer of the
-    touch-up. The real remover is then the remover of the crossing.
+    That is usually its ``removed_by``. But in the example of `Line.is_crossing`, HEAD's `f(a)` is marked as removed by
+    Ben, who only renamed `a`. It is Ana who took the line out, and she is the remover of the crossing below it.
     """
     for below in lines[index + 1 : index + 2]:
         if below.is_crossing and below.removed_by:
@@ -212,6 +220,7 @@ def undone_by_owners(added: Iterable[Line], removed: Iterable[tuple[Writers, byt
         added: the lines whose addition was undone.
         removed: the removers and the text of each line whose removal was undone.
     """
+    # For each set of owners, the fingerprints of its added lines and those of its removed lines.
     groups = defaultdict[Writers, tuple[list[bytes], list[bytes]]](lambda: ([], []))
     corrections = defaultdict[Writers, list[tuple[bytes, Writers]]](list)
     for line in added:

@@ -11,7 +11,9 @@ the edits that were really made, and then some changes lose their writers. So `r
 2. Split the changes that two writers have made to one line, and look for such writers again.
 3. Fall back to a diff.
 
-This module does no I/O.
+In the list, a line of HEAD has no ``added_by``, and a line that is in the file now has no ``removed_by``. If Ben only
+renames something in Ana's line or changes its layout, the line stays hers. His change is noted on it as a "touch-up",
+which has the texts ``before`` and ``after``. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -61,10 +63,10 @@ def rebase(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
     if split_lines != lines and (result := _rebase_by_writers(split_lines, head)) is not None:
         return result
 
-    # Say Ana moves HEAD's `load(path)` further down, and Ben renames `load` to `read` in her moved line. Only the move
-    # is committed. Both HEADs have one `load(path)`, so above it did not count as new, and Ben's rename was not split
-    # off. Try once more, with only the lines that nobody has changed as the known ones. `load(path)` is then new, the
-    # rename is split off, and Ana's changes alone give the new HEAD. This is a guess, so only an exact match is used.
+    # Ana moves HEAD's `load(path)` further down, Ben renames `load` to `read` in it, and only the move is committed.
+    # The attempt above splits off a rename only if HEAD has gained the line from before it, and both HEADs have one
+    # `load(path)`. So try again, and count every line of `head` as gained unless nobody has changed it. This is a
+    # guess, so the diff below does not use its result.
     unchanged_texts = [line.text for line in lines if not line_owners.is_changed(line)]
     split_with_moves = _split_shared_lines(lines, head, unchanged_texts, layouts)
     if split_with_moves != lines and (result := _rebase_by_writers(split_with_moves, head)) is not None:
@@ -75,11 +77,11 @@ def rebase(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
 
 def _rebase_by_writers(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line] | None:
     """Return the list after a commit of exactly some writers' changes, or None if no writers' changes give ``head``."""
-    # These are the lines in which one writer only reformatted or renamed something, and that another writer replaced.
     refactored_indexes = list(line_refactorings.replaced(lines))
     for committed in _candidate_groups(lines, head):
-        # Say Ana has only renamed something in a line of HEAD, and Ben has replaced her version. A commit of Ben's
-        # change removes HEAD's line too, which is directly above her version. So count that removal as his.
+        # Ana only renamed HEAD's `load(path)` to `read(path)`, and Ben then made that `read(path, mode)`. Her version
+        # is at one of `refactored_indexes`, and HEAD's line is directly above it. A commit of Ben's change removes
+        # HEAD's line too, so count that removal as his.
         adjusted = list(lines)
         for index in refactored_indexes:
             replaced_by = lines[index].removed_by
@@ -165,9 +167,8 @@ def _split_shared_lines(
 ) -> Sequence[Line]:
     """Where a commit has only the first of two writers' changes of a line, give each writer a version of that line.
 
-    A "touch-up" is a rename or a change of layout. Say Ana adds `load(path)`, and Ben renames `load` to `read`. The
-    list has only `read(path)`, as Ana's. If the new HEAD has `load(path)`, the list must show that Ben replaced that
-    line.
+    Say Ana adds `load(path)`, and Ben renames `load` to `read`. The list has only `read(path)`, as Ana's, with Ben's
+    touch-up. If the new HEAD has `load(path)`, the list must show that Ben replaced that line.
 
     Args:
         known_texts: the lines of ``head`` that do not count as new.

@@ -1,11 +1,16 @@
 """Diff a file against HEAD again, and keep the owners of the lines that still differ.
 
-Line owners are normally updated from the diff of each write against the previous version. `diffed_against` computes
-them from one direct diff against HEAD. `realigned` uses that to repair a list in which a line of HEAD seems to have
-moved.
+The edit history keeps a file as a list of `Line`, each with who added and who removed it. A line of HEAD has no
+``added_by``. A line with ``removed_by`` is only on record, and the others are "present" in the file. `FRESH` stands for
+the writer of the last write, who is filled in later.
 
-A "live" line is in the file now. A "dead" line is only on record as removed. `FRESH` marks a change that has no writer
-yet. This module does no I/O.
+That list is normally updated from the diff of each write against the previous version. Two situations need a new diff
+against HEAD instead:
+
+- HEAD has changed, say because one of Ana's two new lines was committed. `diffed_against` handles that. Read it first.
+- One write removed a line of HEAD, and a later write added it again nearby. `realigned` makes it an unchanged line.
+
+This module does no I/O.
 """
 
 from __future__ import annotations
@@ -45,56 +50,64 @@ def diffed_against(lines: Sequence[Line], head: Sequence[bytes]) -> list[Line]:
     >>> [(line.text, names(line.added_by)) for line in lines]
     [(b'a\n', []), (b'b\n', ['ana'])]
     """
-    live = [line for line in lines if not line.removed_by]
+    present = [line for line in lines if not line.removed_by]
     removers = {line.text: line.removed_by for line in lines if line.removed_by}
-    # ``bounds[n + 1]`` is the index in ``lines`` of live line ``n``. The slice below also takes the dead lines on both
-    # sides of a hunk.
+    # ``bounds[n + 1]`` is the index in ``lines`` of present line ``n``.
     bounds = live_bounds(lines)
     result: list[Line] = []
-    at_head = at_live = 0
-    for start, end, new in hunks_against(head, live):
-        result += from_head(head[at_head:start])
-        at_live += start - at_head
-        result += _rebased(lines[bounds[at_live] + 1 : bounds[at_live + len(new) + 1]], head[start:end], removers)
-        at_live += len(new)
-        at_head = end
-    return result + from_head(head[at_head:])
+    head_done = present_done = 0
+    for start, end, new in hunks_against(head, present):
+        result += from_head(head[head_done:start])  # the unchanged lines above the hunk
+        present_done += start - head_done
+        # Take all between the present lines above and below the hunk, and so the removed lines at its edges too.
+        recorded = lines[bounds[present_done] + 1 : bounds[present_done + len(new) + 1]]
+        result += _hunk_with_owners(recorded, head[start:end], removers)
+        present_done += len(new)
+        head_done = end
+    return result + from_head(head[head_done:])
 
 
-def _rebased(old: Sequence[Line], gone: Sequence[bytes], removers: Mapping[bytes, Writers]) -> list[Line]:
-    """Return the lines of one hunk of `diffed_against`.
+def _hunk_with_owners(recorded: Sequence[Line], gone: Sequence[bytes], removers: Mapping[bytes, Writers]) -> list[Line]:
+    """Return one hunk of `diffed_against`: HEAD's lines, each with its remover, and the lines that replace them.
 
     Args:
-        old: the recorded lines of the hunk, dead ones included. The live ones replace ``gone``.
+        recorded: the lines that the list has in this place, removed ones included. The present ones replace ``gone``.
         gone: the lines that HEAD has in this place.
         removers: who has removed each text, anywhere in the file.
     """
-    dead = [index for index, line in enumerate(old) if line.removed_by]
-    pairs = line_matching.equal_pairs([without_end(old[index].text) for index in dead], [*map(without_end, gone)])
-    recorded_removals = [(dead[at_dead], at_gone) for at_dead, at_gone in pairs]
-    # A line of HEAD may have no recorded remover, as in a file that was renamed. Its remover is then taken to be the
-    # writer who first wrote a replacement, if there is exactly one such writer.
-    matched = {index for index, _ in recorded_removals}
-    first_adders = {old[index].added_by for index in dead if index not in matched and old[index].added_by}
-    adders = {line.added_by for line in old if not line.removed_by}
-    replacers = first_adders or adders
-    replacer = (replacers.pop() if len(replacers) == 1 else NOBODY) or FRESH
+    # Find the lines of `gone` whose removal is on record in this place.
+    removed = [index for index, line in enumerate(recorded) if line.removed_by]
+    removed_texts = [without_end(recorded[index].text) for index in removed]
+    pairs = line_matching.equal_pairs(removed_texts, [*map(without_end, gone)])
+    known_removals = [(removed[number], gone_index) for number, gone_index in pairs]
+
+    # A line of HEAD may have no recorded remover, as in a file that was renamed. Say HEAD has `limit = 30`, and the
+    # list has only Ana's `limit = 25`. She then counts as the remover, even if Ben has since replaced her line. If
+    # there are several such writers, or none, the remover is `FRESH`.
+    matched = {index for index, _ in known_removals}
+    first_adders = {recorded[index].added_by for index in removed if index not in matched} - {NOBODY}
+    present_adders = {line.added_by for line in recorded if not line.removed_by}
+    replacers = first_adders or present_adders
+    default_remover = (replacers.pop() if len(replacers) == 1 else NOBODY) or FRESH
+
     result: list[Line] = []
-    at_old = at_gone = 0
-    for old_end, gone_end in (*recorded_removals, (len(old), len(gone))):
-        unrecorded_removals = [Line(text, NOBODY, removers.get(text, replacer)) for text in gone[at_gone:gone_end]]
-        added = _still_uncommitted(old[at_old:old_end])
-        result += _with_originals(added, unrecorded_removals) if len(adders) > 1 else [*unrecorded_removals, *added]
-        if old_end < len(old):
-            result.append(Line(gone[gone_end], NOBODY, old[old_end].removed_by, corrects=old[old_end].corrects))
-        at_old, at_gone = old_end + 1, gone_end + 1
+    start = gone_start = 0
+    # The known removals split the hunk into stretches. The extra pair ends the last stretch.
+    for end, gone_end in (*known_removals, (len(recorded), len(gone))):
+        originals = [Line(text, NOBODY, removers.get(text, default_remover)) for text in gone[gone_start:gone_end]]
+        added = _still_uncommitted(recorded[start:end])
+        result += _with_originals(added, originals) if len(present_adders) > 1 else [*originals, *added]
+        if end < len(recorded):
+            result.append(Line(gone[gone_end], NOBODY, recorded[end].removed_by, corrects=recorded[end].corrects))
+        start, gone_start = end + 1, gone_end + 1
     return result
 
 
 def _still_uncommitted(lines: Sequence[Line]) -> list[Line]:
-    """Select the live ``lines``, and the dead ones that a selected line's writer has replaced.
+    """Select the present ``lines``, and the removed ones that a selected line below them has replaced.
 
-    None of ``lines`` is in HEAD. Ana's first line stays on record here, because Ben's line is built on it:
+    None of ``lines`` is in HEAD. Ana's first line stays on record here, because Ben's line is built on it. Nothing has
+    replaced her `g()`, so that is dropped:
 
     >>> from synapse_git.history.lines.writers import Writer
     >>> ana, ben = frozenset({Writer(("Ana",))}), frozenset({Writer(("Ben",))})
@@ -120,15 +133,18 @@ def _with_originals(added: Sequence[Line], originals: Sequence[Line]) -> list[Li
     [b'limit = 30', b'limit = 25', b'print(total, end)', b'print(total, sep)']
     """
     result: list[Line] = []
-    at_original = at_added = 0
-    for original, edit in line_matching.edited_pairs([line.text for line in originals], [line.text for line in added]):
-        text, edited = originals[original].text, added[edit]
-        if edit + 1 < len(added) and text.rstrip(b",\r\n") == edited.text.rstrip(b",\r\n"):
+    originals_done = added_done = 0
+    pairs = line_matching.edited_pairs([line.text for line in originals], [line.text for line in added])
+    for original_index, edit_index in pairs:
+        text, edit = originals[original_index].text, added[edit_index]
+        if edit_index + 1 < len(added) and text.rstrip(b",\r\n") == edit.text.rstrip(b",\r\n"):
             # `"a": 1` became `"a": 1,` only because Ben added an item below it. Give that change to Ben.
-            edited = edited._replace(added_by=added[edit + 1].added_by)
-        result += [*originals[at_original:original], *added[at_added:edit], Line(text, NOBODY, edited.added_by), edited]
-        at_original, at_added = original + 1, edit + 1
-    return [*result, *originals[at_original:], *added[at_added:]]
+            edit = edit._replace(added_by=added[edit_index + 1].added_by)
+        # First the unpaired lines above the pair, and then the pair itself.
+        result += [*originals[originals_done:original_index], *added[added_done:edit_index]]
+        result += [Line(text, removed_by=edit.added_by), edit]
+        originals_done, added_done = original_index + 1, edit_index + 1
+    return [*result, *originals[originals_done:], *added[added_done:]]
 
 
 def realigned(lines: list[Line]) -> Written:
@@ -143,17 +159,18 @@ def realigned(lines: list[Line]) -> Written:
     >>> realigned(lines).lines == [Line(b"check()\n", ana), Line(b"save()\n")]
     True
     """
-    # Search for such lines first. That is cheap, and spares most writes a second diff.
+    # Search for lines like that `save()` first. That is cheap, and spares most writes a second diff.
     doubled = _doubled_texts(lines)
-    fresh = {line.text for line in lines if FRESH in (line.added_by, line.removed_by)} if doubled else set()
+    just_changed = {line.text for line in lines if FRESH in (line.added_by, line.removed_by)} if doubled else set()
     # A text is "significant" if it has a letter or digit, unlike a blank line or a lone bracket.
-    if not any(map(is_significant, doubled & fresh)):
+    if not any(map(is_significant, doubled & just_changed)):
         return Written(lines, [])
     aligned = diffed_against(lines, [line.text for line in lines if not line.added_by])
     before, after = _changes(lines), _changes(aligned)
     is_shorter = after.total() < before.total()
     if not is_shorter or _misplaces_changes(lines, aligned, after - before):
         return Written(lines, [])
+    # In the example, Ana's removal of `save()` and its new copy cancel each other. Her removal is thereby undone.
     cancelled = [line for line in (before - after).elements() if line.text in doubled]
     return Written(aligned, _undone_by_cancelling(cancelled))
 
@@ -171,14 +188,16 @@ def _misplaces_changes(lines: Sequence[Line], aligned: Sequence[Line], gained: C
 
     ``gained`` has the changes that are in ``aligned`` but not in ``lines``.
     """
-    # Among functions with equal lines, a shorter diff may give an earlier writer changes that it has never made.
+    # Among functions with equal lines, a shorter diff may give Ana, an earlier writer, a change that she never made.
     invented = [line for line in gained if not (line.added_by | line.removed_by) & FRESH]
     if any(is_significant(line.text) for line in invented):
         return True
-    # If two functions have swapped places, a new diff may pick the other function as the one that moved. But other
-    # writers' changes were made to the function that is on record as staying, so keep that record.
-    moves_another = definition_diff.defined_names(line.text for line in gained) and owners(lines) - FRESH
-    return bool(moves_another) or _count_strays(aligned) > _count_strays(lines)
+    # Ben has moved `load` below `save`, and the new diff says that `save` has moved up. But Ana may have changed
+    # `save`, which is on record as staying. So if earlier writers have changes in the file, keep that record.
+    moves_another_function = bool(definition_diff.defined_names(line.text for line in gained))
+    if moves_another_function and owners(lines) - FRESH:
+        return True
+    return _count_strays(aligned) > _count_strays(lines)
 
 
 def _undone_by_cancelling(cancelled: Sequence[Line]) -> list[Undone]:
@@ -191,13 +210,14 @@ def _undone_by_cancelling(cancelled: Sequence[Line]) -> list[Undone]:
 def _count_strays(lines: Sequence[Line]) -> int:
     """Count the lines that are marked as unchanged, although HEAD has them in another function that still exists.
 
-    Here `save` has been put between `load` and its body:
+    Here `def save():` has been put between `load` and its body. The unchanged `return None` has strayed into `save`:
 
     >>> _count_strays([Line(b"def load():"), Line(b"def save():", FRESH), Line(b"  return None")])
     1
     """
     in_head = [index for index, line in enumerate(lines) if not line.added_by]
     in_file = [index for index, line in enumerate(lines) if not line.removed_by]
+    # For each line, the name of the function or class around it: first in HEAD, and then in the file.
     old_names = definition_diff.enclosing_names(lines[index].text for index in in_head)
     new_names = dict(zip(in_file, definition_diff.enclosing_names(current(lines)), strict=True))
     existing = set(new_names.values())

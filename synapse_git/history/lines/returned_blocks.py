@@ -1,7 +1,11 @@
 """Tell equal lines apart when an earlier change comes back into a file.
 
 Say a stash pop brings back Ana's block together with another block, and both have the line ``return None``. The text
-does not say which copy is Ana's, but its neighbours do. This module does no I/O.
+does not say which copy is Ana's, but its neighbours do. An "anchor" is a new line that occurs only once, such as the
+`def save():` above her copy.
+
+Ana's earlier change is an `Undone`. It has her as its ``owners``, and in ``added`` the "fingerprints" of her lines:
+their texts without layout. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -32,36 +36,41 @@ def place_repeated_lines(lines: Sequence[Line], returned: Sequence[Undone]) -> t
     """
     if not returned:
         return lines, returned
-    fresh = [index for index, line in enumerate(lines) if line.added_by >= FRESH]
-    texts = [fingerprint(lines[index].text) for index in fresh]
+    # A "position" counts only the new lines. `FRESH` is a set, so `>=` asks whether it is among a line's adders.
+    index_at = [index for index, line in enumerate(lines) if line.added_by >= FRESH]
+    texts = [fingerprint(lines[index].text) for index in index_at]
     counts = Counter(texts)
-    anchors = {text: at for at, text in enumerate(texts) if counts[text] == 1 and is_significant(text)}
-    result, rest = list(lines), []
-    for hunk in returned:
+    anchors = {text: position for position, text in enumerate(texts) if counts[text] == 1 and is_significant(text)}
+    result, unplaced = list(lines), []
+    for change in returned:
         placed = set()
-        for row, at in _continuing(hunk.added, texts, anchors):
-            line = result[fresh[at]]
-            if row not in placed and counts[texts[at]] > 1 and line.added_by >= FRESH:
-                corrects = dict(hunk.corrections).get(texts[at], line.corrects)
-                result[fresh[at]] = line._replace(added_by=line.added_by - FRESH | hunk.owners, corrects=corrects)
+        for row, position in _from_anchors(change.added, texts, anchors):
+            index, text = index_at[position], texts[position]
+            line = result[index]
+            if row not in placed and counts[text] > 1 and line.added_by >= FRESH:
+                # If the line was the user's correction of an agent's work, `corrects` names that agent again.
+                corrects = dict(change.corrections).get(text, line.corrects)
+                result[index] = line._replace(added_by=(line.added_by - FRESH) | change.owners, corrects=corrects)
                 placed.add(row)
-        rest.append(replace(hunk, added=tuple(text for row, text in enumerate(hunk.added) if row not in placed)))
-    return result, rest
+        rest = tuple(text for row, text in enumerate(change.added) if row not in placed)
+        unplaced.append(replace(change, added=rest))
+    return result, unplaced
 
 
-def _continuing(block: Sequence[bytes], texts: list[bytes], anchors: dict[bytes, int]) -> Iterator[tuple[int, int]]:
-    """Yield the indexes in ``block`` and in ``texts`` of the lines that follow an anchor in both, or precede it.
+def _from_anchors(block: Sequence[bytes], texts: list[bytes], anchors: dict[bytes, int]) -> Iterator[tuple[int, int]]:
+    """Walk down and then up from each anchor, for as long as ``block`` and ``texts`` have the same lines.
 
-    ``anchors`` has the index of each line that occurs only once in ``texts``.
+    Yield the row in ``block`` and the position in ``texts`` of each such line. Here the block has the second `end`:
 
-    >>> list(_continuing([b"save()", b"end"], [b"load()", b"end", b"save()", b"end"], {b"load()": 0, b"save()": 2}))
+    >>> texts = [b"load()", b"end", b"save()", b"end"]
+    >>> list(_from_anchors([b"save()", b"end"], texts, anchors={b"load()": 0, b"save()": 2}))
     [(1, 3)]
     """
     for step in (1, -1):
-        at = None
+        position = None  # where `texts` has the previous line of the walk, if that is known
         for row in range(len(block))[::step]:
-            if at is not None and 0 <= at + step < len(texts) and texts[at + step] == block[row]:
-                at += step
-                yield row, at
+            if position is not None and 0 <= position + step < len(texts) and texts[position + step] == block[row]:
+                position += step
+                yield row, position
             else:
-                at = anchors.get(block[row])
+                position = anchors.get(block[row])

@@ -26,9 +26,7 @@ def likeness(old: Iterable[bytes], new: Iterable[bytes], *, may_grow: bool = Tru
     (1.0, 0.5)
     """
     old_code, new_code = _code(old), _code(new)
-    size = len(old_code)
-    if not may_grow:
-        size = max(size, len(new_code))
+    size = len(old_code) if may_grow else max(len(old_code), len(new_code))
     share = len(old_code & new_code) / max(size, 1)
     return share if share >= _MIN_SHARE else 0.0
 

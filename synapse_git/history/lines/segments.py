@@ -1,21 +1,24 @@
 """Work out what one hunk of a write does to the owners of each line.
 
-When Ben's write replaces an uncommitted line of Ana, there are three outcomes:
+A file is stored as a list of `Line`, each with who added it and who removed it. A line whose ``added_by`` is empty is a
+line of HEAD. A line with ``removed_by`` is no longer in the file. It stays in the list, so that each writer's changes
+can be committed or undone alone.
 
-- He has only moved or reformatted the line, or renamed something in it. The line stays Ana's. Such a change of its text
-  is recorded as a "touch-up".
-- He has edited the line. The new line is his, and Ana's line stays on record as removed by him.
+When Ben's write replaces Ana's uncommitted line `load(path)`, there are three outcomes:
+
+- He has only moved or reformatted the line, or renamed something in it: `read(path)`. The line stays Ana's. Such a
+  change of its text is recorded as a "touch-up".
+- He has edited the line: `load(path, cache)`. The new line is his, and Ana's line stays in the list as removed by him.
 - No new line corresponds to Ana's line. Her change is "undone".
 
-`line_owners.write` makes a `Segment` for each hunk, and calls its ``follow_…`` methods in a fixed order. Each method
-recognizes one kind of change. `Segment.lines` and `Segment.undone` then give the result.
+`line_owners.write` makes a `Segment` for each hunk. At first, the hunk's old lines are "leaving", and its new lines are
+"arriving". `write` then calls the ``follow_…`` methods in a fixed order. Each method recognizes one kind of change, and
+takes the lines that it has explained out of ``leaving`` and ``arriving``, or marks them as edited. At the end,
+`Segment.lines` and `Segment.undone` give the result. A new line that no method has explained belongs to the writer.
 
 A "foreign" line is an uncommitted line of somebody other than the writing agent. `FRESH` stands for the writer of the
-current write, until `line_owners.assign_fresh` replaces it.
-
-A `Line` whose ``added_by`` is empty is a line of HEAD. One with ``removed_by`` is no longer in the file. A line is
-"significant" if it has a letter or digit. Its "fingerprint" is its text without whitespace, commas, semicolons and the
-kind of quotes. This module does no I/O.
+current write, until `line_owners.assign_fresh` replaces it. A line is "significant" if it has a letter or digit. Its
+"fingerprint" is its text without whitespace, commas, semicolons and the kind of quotes. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -61,7 +64,7 @@ class Segment:
         arriving: the same for ``new``.
         of_head: the indexes of the arriving lines that are lines of HEAD in another layout or place.
         has_moved_code: a block with lines of HEAD has moved here from another segment.
-        new_touch_ups: the touch-ups that this hunk makes.
+        new_touch_ups: each touch-up that this hunk makes, with its first new line. The method `lines` fills this in.
     """
 
     def __init__(self, lines: Sequence[Line], low: int, high: int, new: Sequence[bytes], writer: Writer) -> None:
@@ -70,23 +73,27 @@ class Segment:
         self.old = old = _without_final_newline_change(lines[low:high], new)
         self.new = new
         self._below = lines[high] if high < len(lines) else None
-        dead = [index for index, line in enumerate(old) if line.removed_by]
-        if new and dead and len(dead) == len(old) and _is_new_block(lines, old, new, writer):
-            dead = []
-        pairs = line_matching.equal_pairs([old[index].text for index in dead], new)
+        # A new line that equals a removed line brings that line back, unless it is part of a different, new block.
+        revivable = [index for index, line in enumerate(old) if line.removed_by]
+        if new and revivable and len(revivable) == len(old) and _is_new_block(lines, old, new, writer):
+            revivable = []
+        pairs = line_matching.equal_pairs([old[index].text for index in revivable], new)
         # The removed lines that the write brings back. Maps each index in `new` to the index in `old`.
-        self._revived = {at_new: dead[at_dead] for at_dead, at_new in pairs}
+        self._revived = {at_new: revivable[position] for position, at_new in pairs}
         self.leaving = {index: None for index, line in enumerate(old) if not line.removed_by}
         self.arriving = {index: None for index in range(len(new)) if index not in self._revived}
         self.of_head: set[int] = set()
         self.has_moved_code = False
-        # The owners and the touch-ups of new lines, by their index in `new`.
+        # The owners and the touch-up to store with each new line, by its index in `new`.
         self._inherited: dict[int, Writers] = {}
         self._touch_ups: dict[int, TouchUp | None] = {}
         # The indexes in `old` of the lines that were edited, and so do not count as undone.
         self._edited: set[int] = set()
         self._corrections = line_corrections.Corrections({}, {})
-        self.new_touch_ups: list[TouchUp] = []
+        # The touch-ups that this write makes, by the index of their first line in `new`. Unlike `_touch_ups`, this has
+        # no touch-ups of earlier writes, and includes a reversal; see `note_touch_up`.
+        self._made_touch_ups: dict[int, TouchUp] = {}
+        self.new_touch_ups: list[tuple[Line, TouchUp]] = []
 
     def inherit(self, index: int, marks: Writers) -> None:
         """Give the new line at ``index`` the owners ``marks``, and count it as accounted for."""
@@ -105,6 +112,15 @@ class Segment:
         """Return true if one of the leaving lines belongs to somebody other than the agent ``writer``."""
         return any(is_foreign(self.old[index], writer) for index in self.leaving)
 
+    def _remaining(self) -> tuple[list[int], list[int], list[bytes], list[bytes]]:
+        """Return the indexes of the leaving lines, the indexes of the arriving lines, and then the texts of each.
+
+        The matching functions get the texts, and answer with positions in those lists. ``leaving[position]`` turns such
+        a position back into an index in ``old``, and ``arriving[position]`` into an index in ``new``.
+        """
+        leaving, arriving = list(self.leaving), list(self.arriving)
+        return leaving, arriving, [self.old[at].text for at in leaving], [self.new[at] for at in arriving]
+
     def note_touch_up(self, writer: Writer, old: Sequence[Line], indexes: Sequence[int]) -> None:
         """Record that the lines ``old`` have become the new lines at ``indexes``, so that this can be undone later."""
         before, after = tuple(line.text for line in old), tuple(self.new[index] for index in indexes)
@@ -113,18 +129,22 @@ class Segment:
         if [text.rstrip(b",\r\n") for text in before] == [text.rstrip(b",\r\n") for text in after]:
             self._touch_ups.update(zip(indexes, (line.touch_up for line in old), strict=True))
             return
-        # The write reverses the previous touch-up, as when Ben has indented Ana's line and now unindents it. `earlier`
-        # has the touch-up that each line had before that one, or None. Restore those.
-        if (last := old[0].touch_up) and (last.before, last.after) == (after, before):
+        # Say Ben has indented Ana's line, and now unindents it. That reverses the previous touch-up, so each line gets
+        # back the touch-up that it had before (`earlier`), or None. The reversal itself is stored with no line. It is
+        # only passed to `with_crossings`, which takes back Ben's indentation of the line of HEAD that Ana had replaced.
+        # If Ben has committed the indentation, the unindenting is a new change, and is handled below.
+        if (last := old[0].touch_up) and not last.committed and (last.before, last.after) == (after, before):
             self._touch_ups.update(zip(indexes, last.earlier, strict=True))
+            self._made_touch_ups[indexes[0]] = TouchUp(last.by, before, after, earlier=())
             return
-        # The old lines have the same owners, and the new lines are adjacent.
+        # Record a new touch-up only if an undo can swap the new lines for the old lines as one piece. The old lines
+        # must have the same owners, and the new lines must be adjacent. Both must leave equally many parentheses open,
+        # or the swap would unbalance them. In other cases, the new lines get no touch-up.
         is_one_piece = len({line.added_by for line in old}) == 1 and indexes[-1] - indexes[0] < len(indexes)
         if is_one_piece and is_foreign(old[0], writer) and _open_parentheses(before) == _open_parentheses(after):
             earlier = tuple(line.touch_up for line in old)
             touch_up = TouchUp(frozenset({writer}), before, after, earlier)
-            self._touch_ups[indexes[0]] = touch_up
-            self.new_touch_ups.append(touch_up)
+            self._touch_ups[indexes[0]] = self._made_touch_ups[indexes[0]] = touch_up
 
     def follow_in_place(self, writer: Writer) -> None:
         """Pair the lines in order, if the hunk has both HEAD's and foreign lines, and changes only their layout.
@@ -132,10 +152,9 @@ class Segment:
         Say Ana has added a second `retry()` below HEAD's, and Ben indents both. Only the order shows that the second
         new line is hers.
         """
-        leaving, arriving = list(self.leaving), list(self.arriving)
-        if not self.foreign(writer) or all(self.old[index].added_by for index in leaving):
+        if not self.foreign(writer) or all(self.old[index].added_by for index in self.leaving):
             return
-        old_texts, new_texts = (self.old[at].text for at in leaving), (self.new[at] for at in arriving)
+        leaving, arriving, old_texts, new_texts = self._remaining()
         # `canonical` is equal for two lines that differ only in layout outside of strings.
         if [*map(line_matching.canonical, old_texts)] != [*map(line_matching.canonical, new_texts)]:
             return
@@ -147,8 +166,7 @@ class Segment:
 
     def staying(self) -> Iterator[tuple[int, int]]:
         """Yield the old and the new index of each line that stays in place if layout is ignored."""
-        leaving, arriving = list(self.leaving), list(self.arriving)
-        old_texts, new_texts = [self.old[at].text for at in leaving], [self.new[at] for at in arriving]
+        leaving, arriving, old_texts, new_texts = self._remaining()
         for at_old, at_new in line_matching.equal_pairs([*map(fingerprint, old_texts)], [*map(fingerprint, new_texts)]):
             # `print("a b")` and `print("ab")` have the same fingerprint, so compare the contents of their strings too.
             if line_matching.strings(old_texts[at_old]) == line_matching.strings(new_texts[at_new]):
@@ -163,6 +181,7 @@ class Segment:
         foreign = [index for index in foreign if _may_take_over(self.old[index], writer)]
         if not foreign or not self.arriving or not extensions.are_agents(frozenset({writer})):
             return []
+        # `extended_by` works with indexes in the whole file. ``hunk[index]`` is that index for ``old[index]``.
         whole = [*lines[: self.low], *self.old, *lines[self.high :]]
         hunk = range(self.low, self.low + len(self.old))
         extended_indexes = extensions.extended_by(whole, hunk, [hunk[index] for index in foreign], self.new)
@@ -223,15 +242,17 @@ class Segment:
 
         If ``renamed`` is given, it is compared in place of the leaving lines. It has their texts with the new names.
         """
-        leaving, arriving = list(self.leaving), list(self.arriving)
-        if not any(self.old[index].added_by for index in leaving):
+        if not any(self.old[index].added_by for index in self.leaving):
             return
-        old_texts = renamed or [self.old[at].text for at in leaving]
-        sources = _rewrapped(old_texts, [self.new[at] for at in arriving])
-        for index, pieces in sources.items():
-            self.inherit(arriving[index], NOBODY.union(*(self.old[leaving[at]].added_by or FRESH for at in pieces)))
-            self._corrections.added[arriving[index]] = NOBODY.union(*(self.old[leaving[at]].corrects for at in pieces))
-            for at in pieces:
+        leaving, arriving, old_texts, new_texts = self._remaining()
+        # For each wrapped or joined line in `new_texts`, the positions of the old lines that it is made of.
+        sources = _rewrapped(renamed or old_texts, new_texts)
+        for at_new, old_positions in sources.items():
+            old_lines = [self.old[leaving[at]] for at in old_positions]
+            # A line of HEAD has no owner. Its part of the new line counts as the current writer's change.
+            self.inherit(arriving[at_new], NOBODY.union(*(line.added_by or FRESH for line in old_lines)))
+            self._corrections.added[arriving[at_new]] = NOBODY.union(*(line.corrects for line in old_lines))
+            for at in old_positions:
                 self.leaving.pop(leaving[at], None)
         for old_group, new_group in _wraps(sources):
             old, new = [leaving[at] for at in old_group], [arriving[at] for at in new_group]
@@ -248,6 +269,7 @@ class Segment:
             new.append(new[-1] + 1)
         lines = [self.old[index] for index in old if not self.old[index].removed_by]
         self.note_touch_up(writer, lines, new)
+        # If the new lines have a touch-up, all old lines are accounted for, including the closing parentheses.
         if self._touch_ups.get(new[0]):
             for index in old:
                 self.leaving.pop(index, None)
@@ -259,10 +281,11 @@ class Segment:
         """
         if not self.foreign(writer):
             return
-        leaving, arriving = list(self.leaving), list(self.arriving)
-        old_texts, new_texts = [self.old[at].text for at in leaving], [self.new[at] for at in arriving]
+        leaving, arriving, old_texts, new_texts = self._remaining()
         if renamed := line_touch_ups.with_names_of(new_texts, old_texts, is_rename):
-            # The rename has also wrapped the lines differently. Blank out those that are not foreign, to skip them.
+            # The write has also wrapped the lines differently, as when a longer name no longer fits. `renamed` has the
+            # old lines with the new names, so only the wrapping is left to match. Only foreign lines are to keep their
+            # owners, so the other texts are replaced by empty ones.
             foreign = (is_foreign(self.old[at], writer) for at in leaving)
             foreign_texts = [text if is_others else b"" for text, is_others in zip(renamed, foreign, strict=True)]
             self.follow_formatting(writer, foreign_texts)
@@ -278,8 +301,7 @@ class Segment:
         """
         if not self.foreign(writer):
             return
-        leaving, arriving = list(self.leaving), list(self.arriving)
-        old_texts, new_texts = [self.old[at].text for at in leaving], [self.new[at] for at in arriving]
+        leaving, arriving, old_texts, new_texts = self._remaining()
         for at_new, parts in line_matching.merges(old_texts, new_texts):
             self._edited.update(leaving[at] for at in parts)
             self.inherit(arriving[at_new], FRESH)
@@ -289,8 +311,7 @@ class Segment:
         # Skip the result of a merge or rebase, and a "doubtful" write, which may be either the agent's or the user's.
         if not self.foreign(writer) or writer.how == "git" or writer.is_doubtful:
             return
-        leaving, arriving = list(self.leaving), list(self.arriving)
-        old_texts, new_texts = [self.old[at].text for at in leaving], [self.new[at] for at in arriving]
+        leaving, arriving, old_texts, new_texts = self._remaining()
         for old_rows, new_rows in import_statements.extended(old_texts, new_texts):
             self._edited.update(leaving[row] for row in old_rows)
             for row in new_rows:
@@ -304,16 +325,14 @@ class Segment:
         edited.
         """
         leaving = [index for index in self.leaving if self.old[index].added_by]
-        arriving = list(self.arriving)
         if exact:
             self._edited.update(leaving)
             return
         # Git replaces whole lines and never edits one, however similar the lines are.
         if writer.how == "git":
             return
-        pairs = list(
-            line_matching.similar_pairs([self.old[at].text for at in leaving], [self.new[a] for a in arriving])
-        )
+        _, arriving, _, new_texts = self._remaining()
+        pairs = list(line_matching.similar_pairs([self.old[at].text for at in leaving], new_texts))
         for at_old, at_new in pairs:
             # If the writer is too uncertain to take the line over, the edited line keeps its owners.
             if not _may_take_over(self.old[leaving[at_old]], writer):
@@ -335,6 +354,7 @@ class Segment:
         revived = set(self._revived.values())
         for index in list(self.leaving):
             line = self.old[index]
+            # HEAD's version is directly above a reformatted line. If that version comes back, Ana's change is undone.
             if not index or index - 1 in revived or not is_reformatted(self.old[index - 1], line):
                 continue
             # ``candidates`` has the names of all who may be the writer, so this asks whether the line is somebody
@@ -355,7 +375,10 @@ class Segment:
                 del self.leaving[index]
 
     def follow_layout(self, around: Writers) -> None:
-        """Give new blank lines and brackets that come without any other new line to the owners of a neighbouring line.
+        """Give each run of new blank lines and lone brackets to the owners of a neighbouring line.
+
+        If Ben's formatter puts two blank lines above Ana's function, they are Ana's. A run that also has other arriving
+        lines stays the writer's.
 
         The line above is preferred to the line below. ``around`` has the owners of the lines around the hunk. It is
         used if neither neighbour has got owners, and no line is leaving.
@@ -364,14 +387,15 @@ class Segment:
         if self.has_moved_code:
             return
         for run in self._arriving_runs():
-            if any(index in self.of_head or is_significant(self.new[index]) for index in run):
+            # Other punctuation is no layout. If Ben puts `/*` and `*/` around Ana's line, those two lines are his.
+            if any(index in self.of_head or unwrapped(self.new[index]).strip(b"[]{}") for index in run):
                 continue
             if self._ends_new_block(run):
                 continue
-            marks = self._inherited.get(run[0] - 1) or self._inherited.get(run[-1] + 1)
-            if marks := marks or (NOBODY if self.leaving else around):
+            of_neighbour = self._inherited.get(run[0] - 1) or self._inherited.get(run[-1] + 1)
+            if owners := of_neighbour or (NOBODY if self.leaving else around):
                 for index in run:
-                    self.inherit(index, marks)
+                    self.inherit(index, owners)
 
     def _ends_new_block(self, run: Sequence[int]) -> bool:
         """Return true if the blank lines and brackets at ``run`` close a block that the writer has put around a line.
@@ -387,6 +411,7 @@ class Segment:
 
         if not depth or not all(is_outer(index) for index in run if self.new[index].strip()):
             return False
+        # The nearest significant line above that is indented less opens the block. Check that the writer has added it.
         for index in reversed(range(run[0])):
             if is_outer(index) and is_significant(self.new[index]):
                 return index in self.arriving and index not in self.of_head
@@ -423,14 +448,20 @@ class Segment:
         return line_corrections.enclosing_agents(above, below) - FRESH
 
     def lines(self, writer: Writer) -> list[Line]:
-        """Return the lines that replace ``old`` in the file's list: the added ones, and those on record as removed."""
+        """Return the lines that replace ``old`` in the file's list, and fill in ``new_touch_ups``.
+
+        The result has a line for each text of ``new``, in order. Between those are the old lines that stay in the list
+        as removed.
+        """
         result: list[Line] = []
         at_old = at_new = 0
-        # The lines that come back split the hunk into stretches. The extra pair ends the last stretch.
+        # A line that comes back is in both `old` and `new`, so it splits both into a stretch above and a stretch below.
+        # Each round copies one stretch, and then that line. The last round copies the rest of both lists.
         for new_end, old_end in (*self._revived.items(), (len(self.new), len(self.old))):
             below = self.old[old_end] if old_end < len(self.old) else self._below
             old, new = range(at_old, old_end), range(at_new, new_end)
-            # Each cut says how far to copy the old lines and then the new ones, so that an edit follows its original.
+            # Interleave the stretch's old and new lines, so that an edited line comes right after its original. A cut
+            # such as (2, 1) means: copy old lines until two are done, and then new lines until one is done.
             cuts = line_order.cuts(self.old[at_old:old_end], self.new[at_new:new_end], below, frozenset({writer}))
             for (old_done, new_done), (old_cut, new_cut) in pairwise([(0, 0), *cuts]):
                 result += filter(None, (self._removed(index, writer) for index in old[old_done:old_cut]))
@@ -438,6 +469,9 @@ class Segment:
             if old_end < len(self.old):
                 result.append(_revived(self.old[old_end]))
             at_old, at_new = old_end + 1, new_end + 1
+        new_lines = [line for line in result if not line.removed_by]
+        self.new_touch_ups = [(new_lines[index], touch_up) for index, touch_up in self._made_touch_ups.items()]
+        # The interleaving may have put a removed line into the middle of a wrapped statement. Move it above that.
         return whole_statements.kept_together(result) if self.new_touch_ups or self._edited else result
 
     def _added(self, index: int) -> Line:
@@ -466,9 +500,7 @@ class Segment:
         # Say Ana removes a line from a block, and Ben moves the block away. Both are then on record as the line's
         # removers. If Ben now brings the block back, the removal is only Ana's again.
         others = frozenset(owner for owner in line.removed_by if not owner.overlaps(writer))
-        if others in (NOBODY, line.removed_by):
-            return line
-        if any(is_significant(self.new[at]) for at in self._revived):
+        if others and any(is_significant(self.new[at]) for at in self._revived):
             return line._replace(removed_by=others)
         return line
 

@@ -3,7 +3,10 @@
 If Ana changes ``f(a)`` to ``f(a, b)``, the whole line is on record as hers, but she has only added ``b``. `kept_words`
 needs to know that, to judge whether a later edit has kept her work.
 
-A token is a word, a string, a sign or a pair of brackets. A "row" is the index of a line. This module does no I/O.
+`Authorship` finds those tokens by a diff, so read it first. A `Token` is a word, a string, a sign or a pair of
+brackets. Only a pair of brackets has ``items``: the arguments or elements inside it, each a list of tokens. Tokens
+compare by identity, so two `a` in one line are different tokens. A "row" is the index of a line.
+This module does no I/O.
 """
 
 from __future__ import annotations
@@ -40,20 +43,21 @@ class Authorship:
     """
 
     def __init__(self, before: Sequence[Token], after: Sequence[Token]) -> None:
-        self._rows = group_by_row(after)
+        self._written_by_row = group_by_row(after)
         # The tokens of `after` that were there before the change.
         self._inherited: set[Token] = set()
         # For each removal, its row in `after`, and the token texts whose return would reverse it.
         self._removals: list[tuple[int, Counter[bytes]]] = []
-        for is_equal, old, new in compared(texts_of(before), texts_of(after)):
-            if is_equal and not _is_chance(before, old):
-                self._inherited.update(after[new])
-            elif after and not after[new]:  # tokens were removed, and none took their place
-                self._removals.append((after[max(new.start - 1, 0)].row, _sign_of_return(before[old])))
+        for is_equal, old_span, new_span in compared(texts_of(before), texts_of(after)):
+            if is_equal and not _is_chance(before, old_span):
+                self._inherited.update(after[new_span])
+            elif after and not after[new_span]:  # tokens were removed, and none took their place
+                row = after[max(new_span.start - 1, 0)].row
+                self._removals.append((row, _sign_of_return(before[old_span])))
 
         for item in (item for token in after for item in token.items):
-            # An item in brackets that begins with a new token is new as a whole. The value of a new argument may happen
-            # to equal the value of an old one.
+            # Ana made `f(timeout=5)` into `f(retries=5)`. The diff finds `= 5` unchanged, but that is the value of
+            # another argument. So an item that begins with a new token is new as a whole.
             if item and item[0] not in self._inherited:
                 self._inherited.difference_update(item)
 
@@ -62,7 +66,8 @@ class Authorship:
 
         Args:
             tokens: the tokens of a text that contains some of the written lines, perhaps among other lines.
-            rows: for each of these written lines, its index in that text and its index in the change.
+            rows: for each of these written lines, its index in that text and its index in the change. If the writer's
+                first line is the third line of the text, its pair is ``(2, 0)``.
         """
         return [token for token, written in self.paired(tokens, rows) if written not in self._inherited]
 
@@ -70,7 +75,7 @@ class Authorship:
         """Pair each of ``tokens`` with the same token in the change. The arguments are those of `select_added`."""
         by_row = group_by_row(tokens)
         for row, written_row in rows:
-            yield from zip(by_row.get(row, ()), self._rows.get(written_row, ()), strict=True)
+            yield from zip(by_row.get(row, ()), self._written_by_row.get(written_row, ()), strict=True)
 
     def is_taken_back(self, row: int, gained: Counter[bytes]) -> bool:
         """Return true if the token texts ``gained`` bring back something that the writer has removed in this row.
@@ -79,14 +84,15 @@ class Authorship:
         >>> removal.is_taken_back(0, gained=Counter([b"timeout", b"=", b"9"]))
         True
         """
-        return any(place == row and removed <= gained for place, removed in self._removals)
+        return any(removal_row == row and removed <= gained for removal_row, removed in self._removals)
 
 
 class CodeAuthorship(Authorship):
     """The `Authorship` of a change of code.
 
-    ``wholly_own`` has the tokens of the statements, brackets and strings that the writer has begun. An argument that
-    the writer adds to an existing call is not among them, but a new call is:
+    ``wholly_own`` has the tokens of the statements, brackets and strings that the writer has begun. If somebody else
+    adds to those, that may be a fix of the writer's code. An argument that the writer adds to an existing call is not
+    among them, but a new call is:
 
     >>> CodeAuthorship(LineEdit((b"f(a)",), (b"f(a, b)",))).wholly_own
     set()
@@ -96,30 +102,31 @@ class CodeAuthorship(Authorship):
 
     def __init__(self, change: LineEdit) -> None:
         before, items = _code(change.replaced), code_items.read(change.written)
-        after = list(code_items.tokens(items))
-        super().__init__(before, after)
-        self.tokens = after
-        strings = {token for token in after if token.is_string}
+        self.tokens = list(code_items.tokens(items))
+        super().__init__(before, self.tokens)
+        strings = {token for token in self.tokens if token.is_string}
         # A string that only gains an item, as from "a, b" to "a, b, c", is still the old string.
         list_starts = tuple(list_start(token.text) for token in before if token.is_string)
         committed = self._inherited | {token for token in strings if token.text.startswith(list_starts)}
         self.wholly_own = strings - committed
         self._add_statements(items, committed)
-        self._add_brackets(after, committed)
+        self._add_brackets(self.tokens, committed)
 
     def _add_statements(self, items: Sequence[Item], committed: set[Token]) -> None:
+        """Add each statement that has no ``committed`` token to ``wholly_own``, such as a new line `port = 80`."""
         for statement in code_items.statements(items):
             tokens = list(code_items.tokens(statement))
+            # A new line `port: 80,` ends in a comma. It is an element of a list whose brackets are outside the change.
             is_in_committed_list = statement[-1][-1].has_comma
             if committed.isdisjoint(tokens) and not is_in_committed_list:
                 self.wholly_own.update(tokens)
 
     def _add_brackets(self, tokens: Sequence[Token], committed: set[Token]) -> None:
+        """Add each new pair of brackets to ``wholly_own``, with all that is inside it."""
         for previous, token in zip([None, *tokens], tokens, strict=False):
-            # Only a pair of brackets has ``items``.
             if not token.items or token in self.wholly_own:
                 continue
-            # The parentheses of a new call may have been paired with those of the call that it replaces.
+            # `x = load(path)` became `x = read(path)`. The diff finds `(path)` unchanged, but it belongs to a new call.
             is_new_call = previous and previous.is_word and previous not in committed and token.text.startswith(b"(")
             if is_new_call or token not in committed:
                 self.wholly_own.update(code_items.tokens([[token]]))
@@ -136,7 +143,10 @@ def _sign_of_return(removed: Sequence[Token]) -> Counter[bytes]:
 
 
 def _is_chance(tokens: Sequence[Token], equal: slice) -> bool:
-    """Return true if ``equal`` is a single token in the middle of a change. Such a match may be a coincidence."""
+    """Return true if ``equal`` is a single token in the middle of a change. Such a match may be a coincidence.
+
+    If `x = a + b` becomes `x = c + d`, the `+` counts as the writer's too.
+    """
     return len(tokens[equal]) == 1 and equal.start in range(1, len(tokens) - 1)
 
 
@@ -153,6 +163,7 @@ def compared(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[bool,
     """Diff two lists. For each stretch, yield whether it is equal, its slice of ``old``, and its slice of ``new``."""
     from difflib import SequenceMatcher  # slow to load
 
+    # If the lists are equal, if one is empty, or if they are too long to diff, they are a single stretch.
     if old == new or not 0 < len(old) * len(new) <= _MAX_COMPARED_PAIRS:
         yield old == new, slice(0, len(old)), slice(0, len(new))
         return

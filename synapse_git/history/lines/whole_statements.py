@@ -1,9 +1,17 @@
 """Keep removed lines out of the middle of the statement that replaces them.
 
-A file's list of lines includes removed lines. `line_order` puts each one above the new line that is most like it, which
-may be an inner line of a wrapped call. That causes two problems. To undo the wrapping of a line, its pieces must be
-adjacent in the list. And `extensions` must be able to see that a new call was put around a line. So `kept_together`
-moves the removed lines up, above the statement's first line. This module does no I/O.
+A file's list of lines includes removed lines, marked with ``removed_by``. `line_order` puts each one above the new line
+that is most like it. Say Ana has changed a line to `get(a, b)`. Ben adds an argument, and puts a call around it. That
+gives the left column::
+
+    + retry(                - get(a, b)
+    - get(a, b)             + retry(
+    +     get(a, b, c)      +     get(a, b, c)
+    + )                     + )
+
+From the left column, `extensions` would conclude that Ben has only added an argument. So `kept_together` moves the
+removed lines up, as in the right column. It does the same if a line was only wrapped over several lines: to undo the
+wrapping, its pieces must be adjacent in the list. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -17,19 +25,20 @@ from synapse_git.history.lines.marked_lines import FRESH, Line
 def kept_together(lines: Sequence[Line]) -> list[Line]:
     """Reorder the lines of a hunk that was just written. Only removed lines move, and they keep their order.
 
-    `FRESH` stands for the current writer, who here puts a new call around Ana's line:
+    `FRESH` stands for the current writer, Ben:
 
     >>> from synapse_git.history.lines.writers import Writer
     >>> ana = frozenset({Writer(("Ana",))})
-    >>> anas = Line(b"load(path)", added_by=ana, removed_by=FRESH)
-    >>> lines = [Line(b"retry(", FRESH), anas, Line(b"    load(path)", FRESH), Line(b")", FRESH)]
+    >>> anas = Line(b"get(a, b)", added_by=ana, removed_by=FRESH)
+    >>> lines = [Line(b"retry(", FRESH), anas, Line(b"    get(a, b, c)", FRESH), Line(b")", FRESH)]
     >>> [line.text for line in kept_together(lines)]
-    [b'load(path)', b'retry(', b'    load(path)', b')']
+    [b'get(a, b)', b'retry(', b'    get(a, b, c)', b')']
     """
     result: list[Line] = []
     start = 0
     while start < len(lines):
         end = _end_of_wrap(lines, start) or _end_of_new_call(lines, start) or start + 1
+        # The sort is stable, and puts the statement's removed lines first.
         result += sorted(lines[start:end], key=lambda line: not line.removed_by)
         start = end
     return result
@@ -48,8 +57,8 @@ def _end_of_wrap(lines: Sequence[Line], start: int) -> int:
 def _end_of_new_call(lines: Sequence[Line], start: int) -> int:
     """Return the index after the last uncommitted line that the new call at ``start`` has absorbed, or 0 for none.
 
-    Such a line was removed by this write (`FRESH`). The list has it among the call's inner lines, although it is
-    indented no deeper than the call's first line.
+    In the example, that is Ana's `get(a, b)`. This write (`FRESH`) has removed it. The list has it among the call's
+    inner lines, although it is indented no deeper than `retry(`.
     """
     first = lines[start]
     if first.added_by != FRESH or not opens_list(first.text):
@@ -58,6 +67,7 @@ def _end_of_new_call(lines: Sequence[Line], start: int) -> int:
     for index in range(start + 1, len(lines)):
         line = lines[index]
         is_inner = len(indentation(line.text)) > depth
+        # The call's inner lines end at its `)`, or at a present line that this write has not added.
         if not line.removed_by and (line.added_by != FRESH or not is_inner):
             break
         if line.added_by and line.removed_by == FRESH and not is_inner:
