@@ -53,6 +53,10 @@ class VersionRef(NamedTuple):
     in_git: bool = False
     outdated: bool = False
 
+    @property
+    def exists(self) -> bool:
+        return bool(self.mode)
+
     @classmethod
     def of_copy(cls, path: str, copy: Copy) -> VersionRef:
         """Return a reference to a copy in the edit history."""

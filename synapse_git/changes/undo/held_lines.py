@@ -1,7 +1,10 @@
 """Check whether an undo or a redo would take certain writers' uncommitted changes out of a file.
 
-A "writer" is an agent or the user. The hub runs this check before the files are written, to protect changes that have
-been handed over to another agent.
+Say the agent Ana has handed a task over to Ben, along with her uncommitted `retry()`. If she then runs an undo, it must
+not take that line from him. So the hub (our background process) calls `loses_changes` before the files are written.
+
+A "writer" is an agent or the user. A file's ``lines`` include removed ones, and each says who added and who removed it.
+Lines are compared by `fingerprint`, which ignores layout.
 """
 
 from __future__ import annotations
@@ -36,6 +39,8 @@ def loses_changes(file: FileWork, target: Blob | None, writers: set[Writer]) -> 
     lines = list(import_owners.reorder_through(lines, line_matching.split(target.content or b"")))
     before = Counter(map(fingerprint, line_owners.current(lines)))
     after = Counter(map(fingerprint, line_matching.split(target.content or b"")))
+    # Count the texts that the file would lose and regain. Equal lines cannot be told apart, so the loop below subtracts
+    # the copies that other writers' changes can account for.
     leaving, returning = before - after, after - before
     leaving.subtract(_touched_up_by_others(lines, after, writers))
     added_by_writers, removed_by_writers = set(), set()
@@ -51,8 +56,10 @@ def loses_changes(file: FileWork, target: Blob | None, writers: set[Writer]) -> 
         elif writers & line.added_by:
             added_by_writers.add(text)
         elif line.added_by:
+            # Both have added a `retry()`. If one copy leaves, it may be the other writer's.
             leaving[text] -= 1
-    return not (added_by_writers.isdisjoint(leaving.elements()) and removed_by_writers.isdisjoint(returning.elements()))
+    # `elements` gives only the texts whose count is still positive.
+    return bool(added_by_writers & set(leaving.elements()) or removed_by_writers & set(returning.elements()))
 
 
 def _touched_up_by_others(lines: Iterable[Line], remaining: Collection[bytes], writers: set[Writer]) -> Iterator[bytes]:

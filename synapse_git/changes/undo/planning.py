@@ -1,7 +1,15 @@
 """Plan an undo: choose the changes, follow their files, decide on each file, and check the result.
 
 An undo takes out either all changes of one writer (an agent or the user), or those of some turns. A "turn" is an
-agent's work on one prompt. Start at `plan`. Each stage returns a value and changes nothing. `undoing` writes the plan.
+agent's work on one prompt. Start at `plan`. For `undo claude-1 3`, the stages give:
+
+1. A `Choice`: the recorded changes of turn 3. ``choice.turns`` would be None for all of a writer's changes.
+2. A `FilePart` for each file that the turn changed: its earlier version, and who wrote each line.
+3. A `Draft`: a "step" that writes or deletes each path. Its ``obstacles`` are the reasons to refuse the whole undo, and
+   ``left`` reports the changes that stay without stopping it.
+4. A `Plan`: the draft after the checks, as for other agents' changes that depend on the turn.
+
+No stage changes anything. `undoing` writes the plan.
 """
 
 from __future__ import annotations
@@ -61,11 +69,13 @@ def _without_half_renames(work: Work, choice: Choice, draft: Draft) -> Draft:
     Say a turn edits a.py, commits it, and runs `mv a.py b.py`. Without ``--committed``, the undo does not follow the
     file across that commit, so b.py looks like a file that the turn has created.
     """
-    deleted = {path for path, trail in choice.trails.items() if not trail.own[-1].after.mode} - draft.steps.keys()
+    # `trail.own` has the turns' changes of one path. If the last one left no file (mode 0), they deleted the path.
+    deleted = {path for path, trail in choice.trails.items() if not trail.own[-1].after.mode}
+    not_restored = deleted - draft.steps.keys()
     halves = []
-    for file in work.files() if deleted else ():
+    for file in work.files() if not_restored else ():
         step = draft.steps.get(file.path)
-        if step and step.deletes and file.renamed_from and file.renamed_from.file.path in deleted:
+        if step and step.deletes and file.renamed_from and file.renamed_from.file.path in not_restored:
             halves.append(KeptChange(file.path, "existed_before", detail=_HALF_A_RENAME))
     return replace(draft.without(half.path for half in halves), obstacles=[*draft.obstacles, *halves])
 
@@ -104,11 +114,13 @@ def _offers(work: Work, choice: Choice) -> tuple[Draft, list[file_offers.FileOff
 
 
 def _left_of_turns(work: Work, choice: Choice, draft: Draft) -> Sequence[KeptChange]:
-    """Return the changes of the chosen turns that stay, for the report."""
-    has_uncommitted = (
-        draft.steps or draft.obstacles or any(kept_change.why != "committed" for kept_change in draft.left)
-    )
-    if choice.request.committed or has_uncommitted:
+    """Return the changes of the chosen turns that stay, for the report.
+
+    If the turn added `retry()` and committed it, a plain undo writes nothing. The report then says that the change is
+    committed, so that the user can add `--committed`. It must not say so if the file has lost `retry()` since.
+    """
+    has_other_reports = any(kept_change.why != "committed" for kept_change in draft.left)
+    if choice.request.committed or draft.steps or draft.obstacles or has_other_reports:
         return draft.left
     # Nothing uncommitted was found. Draft the undo again as with `--committed`, to see whether the files still have
     # committed changes of the turns.

@@ -1,6 +1,9 @@
 """Take changes out of a checkout and its index: plan the undo, and write it unless there is an obstacle.
 
-An obstacle is a reason to refuse the whole undo, such as another agent's edit that depends on the changes.
+An obstacle is a reason to refuse the whole undo. Say the agent Ana added `def total():`, and Ben has added a call of
+it. The undo of Ana's change then writes nothing, and its result lists Ben's call in ``left``, the changes that stay.
+
+The changes are those of one "writer" (an agent or the user), or of some "turns" (an agent's work on one prompt each).
 """
 
 from __future__ import annotations
@@ -59,8 +62,8 @@ def undo(
     Raises: CheckoutError, UsageError.
     """
     work = Work.of(recorder)
-    # In the paths that the request names, a change that may be by any of several agents counts as the requested
-    # writer's. A change that may be the user's stays uncertain.
+    # If a.py changed while commands of both Ana and Ben ran, and Ana's undo names a.py, that change counts as hers. A
+    # change that may be the user's stays uncertain.
     work.take_uncertain([request.writer], request.pathspecs, with_doubtful=False)
     # If an agent moves its changes to another worktree, the user's corrections of those lines go with them.
     if request.is_move and request.actor:
@@ -69,8 +72,11 @@ def undo(
         preparing.complete_copies(recorder, work, request, cause_of)
         plan = planning.plan(work, request)
         outcome = _outcome_so_far(work, request, plan)
+        # `undo --patch` first only lists the changes, to ask about each.
         if request.lists_changes:
             return outcome._replace(left=_sorted([*plan.obstacles, *plan.left]))
+
+        # Back up the files. That can find more obstacles, such as a file that was saved since the plan was made.
         prepared = preparing.prepare(recorder, work, plan, cause_of)
         obstacles = [*plan.obstacles, *prepared.obstacles]
         if obstacles and not request.force:
@@ -89,11 +95,10 @@ def undo(
             planned = outcome._replace(preview=results.preview(work, prepared.writes, plan))
             if request.dry_run or (accepts and not accepts(planned)):
                 return planned
+
         if request.force and require_yes:
-            paths_with_users_lines = others_lines.persons_paths(
-                work, request, [write.step for write in prepared.writes]
-            )
-            if paths_with_users_lines:
+            steps = [write.step for write in prepared.writes]
+            if paths_with_users_lines := others_lines.persons_paths(work, request, steps):
                 require_yes(paths_with_users_lines)
         before_writing()
         try:

@@ -8,6 +8,7 @@ from contextlib import closing
 from synapse_git.base import texts
 from synapse_git.changes.turns import review
 from synapse_git.changes.uncommitted.checkout_work import Work, is_called, matches
+from synapse_git.changes.undo.choose.adopted_entries import AdoptedEntries
 from synapse_git.changes.undo_stack.turn_states import TurnState, TurnStates
 from synapse_git.history.lines.writers import YOU
 from synapse_git.history.recording.losses.rewinds import REWIND
@@ -45,7 +46,7 @@ def explain(work: Work, turn: Turn, pathspecs: Sequence[str] = (), reader: str =
 
 
 def _where_it_went(work: Work, turn: Turn, pathspecs: Sequence[str]) -> str:
-    """Return a clause that says what became of the turn's changes, which are no longer in the files."""
+    """Return a clause that says what became of the turn's changes."""
     last_writes = {}
     for stored in review.entries_of(work.store, turn.agent, turn.start, turn.end):
         if stored.worktree == work.worktree and not stored.entry.ignored and matches(stored.path, pathspecs):
@@ -61,6 +62,8 @@ def _where_it_went(work: Work, turn: Turn, pathspecs: Sequence[str]) -> str:
         return f"its changes were made on the branch {texts.safe(min(branches))}, and are not in the files here"
     if any(stored.entry.reason == REWIND for stored in later_changes):
         return "the agent's own rewind has taken its changes out"
+    if any(map(AdoptedEntries(work, turn.agent).new_writer, last_writes.values())):
+        return "`adopt` has given its changes to another writer"
     # If there are several later changes, we cannot tell which of them removed the turn's changes.
     if len(later_changes) == 1:
         return _taken_by(work, turn, later_changes[0])

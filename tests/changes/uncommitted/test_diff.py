@@ -61,7 +61,8 @@ def test_diff_commit_and_undo_skip_ignored_and_hidden_files(box):
     assert "secret" not in repo.synapse("diff")
     repo.synapse("commit", "-m", "x", "--of", "ana")
     assert "secret" not in repo.git("show")
-    for outcome, left in ((repo.undo("ana"), []), (repo.undo("ana", last=True), [("a", "committed")])):
+    left_of_turn = [("a", "committed"), ("assumed", "failed"), ("skipped", "failed")]
+    for outcome, left in ((repo.undo("ana"), []), (repo.undo("ana", last=True), left_of_turn)):
         assert (outcome.done, [(place.path, place.why) for place in outcome.left]) == ([], left)
     assert repo.git("ls-files", "-v", "assumed", "skipped") == "h assumed\nS skipped\n"
 

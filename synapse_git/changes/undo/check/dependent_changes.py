@@ -1,11 +1,14 @@
 """Find the changes that would stay after an undo but depend on the undone changes, and name who made them.
 
-Say Ana adds a function, and Ben adds a call of it. Undoing Ana's change would break Ben's. The function `divide` finds
-such dependencies. It takes a `Cut` for each file: the file's lines, and which of them the result keeps.
-`DependencyFinder.cuts` builds these, and `DependencyFinder.conflicts` reports the dependencies.
+Say Ana adds `def total():` to a.py, and Ben adds a call of it to b.py. Undoing Ana's change would break Ben's. The
+function `divide` finds such dependencies. It takes a `Cut` for each file: the file's lines, and which of them the
+result keeps. `DependencyFinder.cuts` builds these, and `DependencyFinder.conflicts` reports the dependencies.
 
-A "bystander" is a changed file that the undo does not write. A "builder" is an agent, the user or a turn (an agent's
-work on one prompt) that made a dependent change.
+Here b.py is a "bystander": a changed file that the undo does not write. Ben is a "builder": an agent, the user or a
+turn (an agent's work on one prompt) that made a dependent change.
+
+The "draft" is the undo to check. By path, it has the ``steps`` that write the files, and their ``cuts``. If a file goes
+back to a version that it once had, ``draft.earlier`` has the period in which it had that version.
 """
 
 from __future__ import annotations
@@ -46,12 +49,12 @@ class DependencyFinder:
         self._choice = choice
         self._draft = draft
         self._versions = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
-        # `choice.turns` is None if all of a writer's changes are undone, as in `undo claude-1`.
-        self._began = choice.turns.start if choice.turns else _first_change(draft)
-        self._changed_since = ChangedFiles(work, self._versions, self._began)
+        # When the undone changes began. `choice.turns` is None if all of a writer's changes are undone.
+        self._began_at = choice.turns.start if choice.turns else _first_change_at(draft)
+        self._changed_since = ChangedFiles(work, self._versions, self._began_at)
         # True if HEAD may have some of the undone changes, as in `undo 3 --committed`.
         self._is_committed = any(step.is_committed for step in draft.steps.values())
-        self._involved = {*draft.steps, *draft.cuts}
+        self._undone_paths = {*draft.steps, *draft.cuts}
 
     def cuts(self) -> list[Cut]:
         """Return the cuts to check: those of the undo's files, and of bystanders that may use their names."""
@@ -59,13 +62,13 @@ class DependencyFinder:
             return []
         cuts = []
         for path, cut in self._draft.cuts.items():
-            # If a.py called `total()` before the turn defined it, the undo does not break that call. So a version from
-            # before the undone changes is not checked. `earlier` has the files that go back to a version which they
-            # once had, with the period in which they had it.
+            # If c.py called `total()` before the turn defined it, the undo does not break that call. So if a file goes
+            # back to a version from before the undone changes, its use of names is not checked.
             span = self._draft.earlier.get(path)
-            is_older = span is not None and span.start <= self._began
+            is_older = span is not None and span.start <= self._began_at
             cuts.append(replace(cut, may_depend=not is_older))
         if self._is_committed:
+            # `related` keeps only the bystanders that may depend on the undo's files through a name, or the reverse.
             return cuts + names.related(cuts, list(self._bystanders_by_diff()))
         return [*cuts, *self._bystanders_by_owners()]
 
@@ -76,11 +79,9 @@ class DependencyFinder:
         dependencies = divide(self._work, cuts)
         # Also find the changes that need a file which the undo deletes, in the files that have no dependency yet.
         dependent_paths = {dependency.path for dependency in dependencies}
-        dependencies += [
-            dependency
-            for dependency in needed_files.find_dependencies(self._work, cuts, self._removed_files)
-            if dependency.path not in dependent_paths
-        ]
+        for dependency in needed_files.find_dependencies(self._work, cuts, self._removed_files):
+            if dependency.path not in dependent_paths:
+                dependencies.append(dependency)
         for dependency in dependencies:
             # `DOUBTS` are the reasons of the dependencies that are only suspected, such as Ben's use of a name that
             # Ana's undone change defines. A request with `ignores_names` accepts those.
@@ -101,18 +102,17 @@ class DependencyFinder:
         can depend on the undone changes, so no check is needed.
         """
         draft = self._draft
-        # It is no rewind if only some changes were chosen (`is_narrowed`), or if a file gets a version that it never
-        # had. `draft.earlier` has the other files, each with the period in which it had the version that it goes back
-        # to.
-        if draft.is_narrowed or not self._involved <= draft.earlier.keys():
+        # It is no rewind if only some hunks were picked (`is_narrowed`), or if a file gets a version that it never had.
+        if draft.is_narrowed or not self._undone_paths <= draft.earlier.keys():
             return False
         if not draft.earlier:
             return True
-        first_change_at = _first_change(draft)
+        first_change_at = _first_change_at(draft)
         # Say Ana edits a.py at 10:00, Ben edits b.py at 10:05, and Ana edits b.py at 10:10. Her undo gives b.py its
         # version of 10:05, which never existed together with the earlier a.py.
         if any(span.start > first_change_at for span in draft.earlier.values()):
             return False
+        # Every file that has changed since must go back too.
         if self._is_committed:
             return all(change.after.path in draft.steps for change in self._changed_since.files)
         return all(
@@ -135,13 +135,17 @@ class DependencyFinder:
         return copy_then is not None and (copy_then.mode, copy_then.blob) == (copy.mode, copy.blob)
 
     def _bystanders_by_owners(self) -> Iterator[Cut]:
-        """Yield a cut that keeps every line for each relevant bystander, using its recorded line owners."""
+        """Yield a cut for each uncommitted bystander that may share a name, a package or moved code with the undo.
+
+        The cut keeps the file as it is. The history has recorded the "owners" of its lines, who added or removed each.
+        `strip` removes the undone writer from a set of owners.
+        """
         strip = self._choice.strip
         files = self._work.files()
-        staying = (file for file in files if file.path not in self._involved)
+        staying = (file for file in files if file.path not in self._undone_paths)
         may_use_removed_files = needed_files.possible_users(staying, self._removed_files)
-        for file in file_cuts.relevant(files, {*self._involved, *may_use_removed_files}):
-            lines = None if file.path in self._involved else file_cuts.lines_of(self._work, file)
+        for file in file_cuts.relevant(files, {*self._undone_paths, *may_use_removed_files}):
+            lines = None if file.path in self._undone_paths else file_cuts.lines_of(self._work, file)
             if lines is None:
                 continue
             # Only Ana's `def total():` was chosen, and her call of it in this file stays. Relabel her changes here as
@@ -150,43 +154,44 @@ class DependencyFinder:
             if has_unchosen_changes:
                 lines = hunks.only_at([], lines, strip)
             selection = KeptLines(lines, [not line.removed_by for line in lines])
-            # The result is the file as it is now, so it is a version that the file has really had (`is_earlier`). If
-            # the file is unchanged since the undone changes began, its added lines are older than those changes, and
-            # `may_depend` is false.
             yield Cut(
                 file_cuts.paths_of(file),
                 selection,
-                separation.join(selection.texts),
-                lambda owners: bool(strip(owners)),
+                content=separation.join(selection.texts),
+                stays=lambda owners: bool(strip(owners)),
+                # The result is the file as it is now, so it is a version that the file has really had.
                 is_earlier=True,
-                may_depend=has_unchosen_changes or not self._had_same_content_at(file, self._began),
+                # If the file is unchanged since the undone changes began, its lines cannot have been built on them.
+                may_depend=has_unchosen_changes or not self._had_same_content_at(file, self._began_at),
             )
 
     def _bystanders_by_diff(self) -> Iterator[Cut]:
         """Yield a cut that keeps every line for each bystander in the same family of languages as a file of the undo.
 
         This is for an undo of committed changes. Committed lines have no recorded owners, so each file is compared with
-        its version from before the turns.
+        its version from before the turns. The differences get `LATER`, the placeholder for an unknown writer.
         """
-        families = {parsers.family(path) for path in self._involved} - {""}
+        families = {parsers.family(path) for path in self._undone_paths} - {""}
         if not families:
             return
         for old, new, _ in self._changed_since.files:
-            if new.path in self._involved or parsers.family(new.path) not in families:
+            if new.path in self._undone_paths or parsers.family(new.path) not in families:
                 continue
             content = self._content(new)
             lines = hunks.by_diff(self._content(old), content, frozenset({LATER}))
-            present = new.path if new.mode else ""
-            paths = Paths(old.path if old.mode else "", present, present)
+            # A version whose `mode` is 0 is a missing file, and has the path ''.
+            path_now = new.path if new.mode else ""
+            paths = Paths(base=old.path if old.mode else "", result=path_now, whole=path_now)
             selection = KeptLines(lines, [not line.removed_by for line in lines])
-            yield Cut(paths, selection, content, lambda _: True, is_earlier=True)
+            yield Cut(paths, selection, content, stays=lambda _: True, is_earlier=True)
 
     def _conflict(self, dependency: Dependency, cut: Cut) -> KeptChange:
         """Describe a dependency for the report, with its builders and the text of the dependent lines."""
+        # Git's three-way merge gives another result than the line owners do. No builder is to blame for that.
         if dependency.reason == "unverified":
             return KeptChange(dependency.path, "unverified", detail=dependency.detail)
-        # `dependency.kept` are the writers whose changes stay, such as Ben, who added the call. Reverse the relabelling
-        # by `hunks.only_at`.
+        # `dependency.kept` are the writers whose changes stay, such as Ben, who added the call. Ana's hunks that were
+        # not picked have been relabelled as another writer's, and `real_writer` makes them hers again.
         builders = frozenset(map(hunks.real_writer, dependency.kept))
         # `paths.base` is '' for a new file. The whole of such a file is one change, so a dependency in it is reported
         # at line 1. The first line that a builder added is more useful.
@@ -194,10 +199,11 @@ class DependencyFinder:
             dependency = dependency._replace(line=_first_line_by(cut, dependency.kept))
         texts = _texts_at(cut, dependency.line)
         if turns := self._choice.turns:
-            # The cut names individual turns only if the file's history was replayed and explains the line. `LATER` is
-            # the placeholder for an unknown writer. In that case, look up the line's writer in the history.
-            is_replayed = dependency.path in self._draft.cuts and LATER not in builders
-            if texts and not is_replayed:
+            # The report should say "turn 4 uses `total`", so that the user can undo that turn too. But a cut has turns
+            # as owners only for the undo's own files, and even there the owner may be unknown (`LATER`). Otherwise,
+            # look up the line's writer in the history.
+            knows_turns = dependency.path in self._draft.cuts and LATER not in builders
+            if texts and not knows_turns:
                 builders |= self._writer_of(turns, dependency.path, texts[0])
             conflict = turns.built_on(dependency.path, builders, dependency.line, dependency.detail)
         else:
@@ -212,7 +218,7 @@ class DependencyFinder:
         The result is empty if that is one of the undone turns, or if the history does not show it.
         """
         for stored in self._work.store.entries_of(self._work.worktree, path):
-            if stored.entry.at < self._began:
+            if stored.entry.at < self._began_at:
                 break
             if stored.entry.kind is not EntryKind.EDIT:
                 continue
@@ -227,7 +233,7 @@ class DependencyFinder:
         return (blob.content or b"").replace(b"\r\n", b"\n")
 
 
-def _first_change(draft: Draft) -> float:
+def _first_change_at(draft: Draft) -> float:
     """Return a Unix time that is no later than the first undone change."""
     # `span.end` is when a file's earlier version was replaced. `state.since` is when a file began to differ from HEAD.
     times = [span.end for span in draft.earlier.values()]
@@ -239,6 +245,7 @@ def _first_change(draft: Draft) -> float:
 
 def _first_line_by(cut: Cut, builders: Writers) -> int:
     """Return the number of the first line that one of ``builders`` added, or 1 if there is none."""
+    # `cut.lines` includes removed lines. `cut.whole.indexes` has the positions of those that the file has now.
     for number, index in enumerate(cut.whole.indexes, 1):
         if cut.lines[index].added_by & builders:
             return number

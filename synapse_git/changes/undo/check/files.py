@@ -1,7 +1,10 @@
 """Find the files that an undo cannot write safely.
 
-Each check looks at the draft of the undo, which has a "step" for every path to write or delete. Most checks yield a
-`KeptChange` that explains the problem. Functions may raise `CheckoutError`.
+For example, the undo would restore the file `a/b`, but somebody has since created a file `a`.
+
+Each check is independent, and looks at the draft of the undo, which has a "step" for every path to write or delete.
+Most checks yield a `KeptChange` that explains the problem. The "hub" is our background process, which runs the undo.
+Functions may raise `CheckoutError`.
 """
 
 from __future__ import annotations
@@ -66,7 +69,8 @@ def open_databases(work: Work, draft: Draft) -> Iterator[KeptChange]:
 def older_than_the_changes(trails: Mapping[str, Trail], draft: Draft) -> Iterator[KeptChange]:
     """Report the files that the undo would delete, although they existed before the undone changes.
 
-    Deleting such a file is allowed only if somebody else may have removed it since (see `Trail.must_exist`).
+    A `Trail` has the recorded changes of one path. If the first undone change only edited notes.txt, the undo must
+    leave a notes.txt, unless another writer, an undo or a commit may have removed the file since.
     """
     refused = {obstacle.path for obstacle in draft.obstacles}
     for path, step in draft.steps.items():
@@ -85,9 +89,8 @@ def blocked(work: Work, draft: Draft) -> Iterator[KeptChange]:
     for path in sorted(written):
         for other in _files_in_the_way(work, path, written):
             if other not in deleted:
-                yield KeptChange(
-                    path, "failed", detail=f"{repo_paths.show(other)} is in the way. Move it, and try again"
-                )
+                detail = f"{repo_paths.show(other)} is in the way. Move it, and try again"
+                yield KeptChange(path, "failed", detail=detail)
                 break
 
 
@@ -106,7 +109,10 @@ def _files_in_the_way(work: Work, path: str, written: Collection[str]) -> Iterat
 
 
 def with_returning_markers(work: Work, draft: Draft) -> set[str]:
-    """Return the paths that would get more marked conflicts than either HEAD or the file has now."""
+    """Return the paths that would get more marked conflicts than either HEAD or the file has now.
+
+    That happens if the undone changes resolved a conflict. A `<<<<<<<` in a committed example does not count.
+    """
     versions = FileVersions(work.store, work.tree)
     # If a rename is undone, map the name that the file gets back to the name that it has now.
     sources = {step.moves_to: path for path, step in draft.steps.items()}

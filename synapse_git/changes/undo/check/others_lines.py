@@ -1,10 +1,14 @@
 """Keep an undo from removing lines that belong to somebody else.
 
-The undo of a turn (an agent's work on one prompt) is worked out by replaying the history's entries. But `synapse-git
-diff` shows the recorded "line owners": who added or removed each uncommitted line. Where the two disagree, the line
-owners win, and `obstacles` stops the undo.
+The history records "line owners": who added or removed each uncommitted line, as `synapse-git diff` shows it. But the
+undo of a turn (an agent's work on one prompt) works out its result separately, by applying the recorded edits again.
+Say that result lacks `save()`, which the line owners give to Ben. Then the line owners win, and `obstacles` stops the
+undo.
 
 `persons_paths` finds the user's lines that a forced undo would remove.
+
+Both look at the undo's "steps". A step's ``target`` is the version to write, where None stands for HEAD's version.
+Lines are compared by `fingerprint`, which ignores layout. A line that is not "significant", such as `}`, is skipped.
 """
 
 from __future__ import annotations
@@ -28,23 +32,25 @@ def obstacles(work: Work, request: UndoRequest, draft: Draft) -> Iterator[KeptCh
 
     A line that the undo moves back to another file does not count as lost.
     """
+    # This is computed at most once, and only if some line of somebody else's has to be looked up.
     remaining = cache(lambda: _remaining_lines(draft))
     # These are the others' lines that are deliberately undone with the chosen changes, such as the user's corrections.
     taken_along = {part.path: set(map(bytes.rstrip, part.taken_along)) for part in draft.parts}
     refused = {obstacle.path for obstacle in draft.obstacles}
     for path in sorted(draft.steps.keys() - refused):
-        file = work.file(path)
-        if file is None or _is_all_chosen(file, draft.steps[path], request) or file.is_filtered:
+        # `file` is None if the path has no uncommitted changes. A file with a Git filter cannot be compared by line.
+        step, file = draft.steps[path], work.file(path)
+        if file is None or _is_all_chosen(file, step, request) or file.is_filtered:
             continue
         lines = file.owned.lines
-        if lines and draft.steps[path].is_committed and file.renamed_from:
-            # Compare a renamed file with its version under the old name. Otherwise its committed lines would belong to
-            # whoever renamed it.
+        if lines and step.is_committed and file.renamed_from:
+            # The turn's lines are committed in a.py, and Ben then ran `mv a.py b.py`. HEAD has no b.py, so all of its
+            # lines are recorded as Ben's. Compare the file with HEAD's a.py instead.
             lines = file.against(file.renamed_from).lines
-        if lines and (target := draft.steps[path].target):
+        if lines and step.target:
             # Ben added `c` to Ana's `from m import a, b`. Her undo leaves `from m import a, c`, which is not the text
             # of his line. Rewrite the history as if he had written that text first, so that it is no loss.
-            lines = list(import_owners.reorder_through(lines, line_matching.split(target.content or b"")))
+            lines = list(import_owners.reorder_through(lines, line_matching.split(step.target.content or b"")))
         present = [line for line in lines or () if not line.removed_by]
         for number, line in enumerate(present, 1):
             if line.text.rstrip() in taken_along.get(path, ()):
@@ -59,6 +65,7 @@ def _is_all_chosen(file: FileWork, step: UndoStep, request: UndoRequest) -> bool
 
     This shortcut saves the search of the lines, and a call of Git, for most files.
     """
+    # The recorded owners of a renamed file are not those that `obstacles` compares.
     if step.is_committed and file.renamed_from:
         return False
     return all(request.selects(owner) and not owner.is_doubtful for owner in file.owners)
@@ -90,13 +97,14 @@ def persons_paths(work: Work, request: UndoRequest, steps: Sequence[UndoStep]) -
         if file is None or not file.mode:
             continue
         if file.owned.lines is None:
-            # A step without a target restores HEAD's version. `moves_to` is set if the content lives on under the
-            # file's earlier name.
+            # The file has no line owners, as with the user's edit of logo.png. That edit is lost if the file is reset
+            # to HEAD or deleted, unless the content lives on under its earlier name (`moves_to`).
             loses_all_changes = (step.target is None or step.deletes) and not step.moves_to
             if loses_all_changes and _may_include_user(file.owned.owners):
                 paths.append(step.path)
             continue
         content = step.target.content if step.target else None
+        # The import lines are reordered for the same reason as in `obstacles`.
         for line in import_owners.reorder_through(file.owned.lines, line_matching.split(content or b"")):
             if line.removed_by or not is_significant(line.text):
                 continue
@@ -132,5 +140,7 @@ def _must_remain(line: Line, request: UndoRequest) -> bool:
     # `load(path)` again. Looking for its current text would wrongly report a loss.
     if not line.added_by or line.touch_up or not is_significant(line.text):
         return False
+    # A "doubtful" line, by "ana or you", must remain too, unless the request has `--with-doubtful`. A line that a merge
+    # wrote (`how` is "git") need not remain.
     owners = (owner for owner in line.added_by if request.with_doubtful or not owner.is_doubtful)
     return not any(owner.may_be(request.writer) or request.selects(owner) or owner.how == "git" for owner in owners)

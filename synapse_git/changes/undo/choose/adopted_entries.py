@@ -2,6 +2,9 @@
 
 Say claude-1 adds a line, and that command then gives its uncommitted lines to claude-2. The line is now claude-2's, but
 the entry that recorded the edit still names claude-1. An undo that reads the entries has to correct for that.
+
+The record of an adoption has its time (``at``), the old ``writer`` and the new one (``to``), but no full list of paths.
+So whether it covered a file is inferred from the file's "owners" afterwards: the writers of its uncommitted changes.
 """
 
 from __future__ import annotations
@@ -28,7 +31,7 @@ class AdoptedEntries:
         for adoption in sorted(self._doubtful_adoptions, key=lambda adoption: adoption.at):
             if adoption.at < stored.entry.at:
                 continue
-            # An adoption has no full list of paths. It has covered this file if no doubtful owner was left afterwards.
+            # The adoption has covered this file if no owner such as "claude-1 or you" was left afterwards.
             if not any(owner.is_doubtful for owner in self._owners_at(stored.path, adoption.at)):
                 return adoption.to == self._agent
         return False
@@ -38,6 +41,7 @@ class AdoptedEntries:
         for adoption in self._adoptions:
             if adoption.at > stored.entry.at:
                 owners = self._owners_at(stored.path, adoption.at)
+                # The adoption has covered this file if the agent had no changes in it afterwards.
                 if not any(map(written_by(self._agent), owners)):
                     return min(filter(written_by(adoption.to), owners), default=None)
         return None

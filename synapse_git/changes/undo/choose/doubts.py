@@ -1,7 +1,9 @@
 """List the "doubtful" changes that an undo leaves: those that either the agent or the user may have made.
 
 For example, a file changes while the agent runs `go build`. The user may have saved it at that moment. An undo takes
-out such a change only with `--with-doubtful`.
+out such a change only with `--with-doubtful`. The change's writer then has `go build` as its ``doubt``.
+
+``turns`` are the agent's turns to undo, each its work on one prompt. It is None if all of its changes are undone.
 """
 
 from __future__ import annotations
@@ -22,6 +24,7 @@ def remaining(work: Work, request: UndoRequest, turns: ChosenTurns | None) -> It
     doubts_by_path = _doubts_in(work, turns) if turns else {}
     if turns and not doubts_by_path:
         return
+    # The report is read by the agent that runs the undo (`actor`), or else by the user.
     person = "the user" if request.actor else YOU
     if turns and request.committed and not request.with_doubtful:
         # Committed lines have no recorded owners, so report every doubtful change that the turns' entries show.
@@ -30,7 +33,8 @@ def remaining(work: Work, request: UndoRequest, turns: ChosenTurns | None) -> It
                 yield KeptChange(path, "doubtful", [f"{turns.agent} or {YOU}"], detail=explain_doubt(doubt, person))
         return
     for file in work.files(request.pathspecs):
-        # Find the doubtful changes that may be the requested writer's, and that the undo does not take out.
+        # The `owners` are the writers of the file's uncommitted changes. Find those such as "ana or you" that the undo
+        # of Ana does not take out.
         owners = [owner for owner in file.owners if request.may_mean(owner) and not request.selects(owner)]
         if owners and (not turns or file.path in doubts_by_path):
             doubt = doubts_by_path.get(file.path) or min(owners).doubt
@@ -49,9 +53,7 @@ def blocking(obstacles: Sequence[KeptChange], staying: Sequence[KeptChange]) -> 
     []
     """
     doubtful = [kept_change for kept_change in staying if kept_change.why == "doubtful"]
-    obstacle_writers: set[str] = set()
-    for obstacle in obstacles:
-        obstacle_writers.update(obstacle.writers)
+    obstacle_writers = {writer for obstacle in obstacles for writer in obstacle.writers}
     if any(obstacle_writers.intersection(kept_change.writers) for kept_change in doubtful):
         return doubtful
     return []

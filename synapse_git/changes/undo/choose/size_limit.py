@@ -1,4 +1,10 @@
-"""Refuse an undo that is too large to plan in memory, and divide it into folders that are small enough."""
+"""Refuse an undo that is too large to plan in memory, and divide it into folders that are small enough.
+
+Say an agent generated 600,000 lines in a/ and as many in b/. That is over `MAX_CHANGED_LINES`, so the undo is refused,
+and the refusal lists a and b, to be undone one after the other. Start at `obstacles`.
+
+An undo covers some "turns" (an agent's work on one prompt each), or else all changes of one writer.
+"""
 
 from __future__ import annotations
 
@@ -30,6 +36,7 @@ def obstacles(work: Work, choice: Choice) -> list[KeptChange]:
     sizes = {path: _count_changed_lines(work, changes[path]) for path in named}
     if sum(sizes.values()) <= MAX_CHANGED_LINES:
         return []
+    # By folder or file to suggest, the number of lines that are still to undo there.
     parts = Counter[str]()
     for path, part in _parts(sizes, changes.keys() - sizes.keys()):
         is_already_undone = _reader(work).is_same(changes[path].before, present_version(work, path))

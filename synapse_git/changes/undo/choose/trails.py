@@ -1,8 +1,11 @@
 """List what the undone changes did to each path, straight from the entries of the edit history.
 
-Such a list is a "trail". It ignores line owners and stays at one path, whereas a `Lineage` follows a file through
-renames. So the checks of an undo can use trails to catch a deletion and a new file that were wrongly paired as a
-rename.
+Such a list is a "trail". If the agent to undo edits a.py twice, and the user then edits it, the trail of a.py has two
+entries in ``own`` and one in ``others``. An `Entry` has the file's versions ``before`` and ``after`` the change. A
+version whose ``mode`` is 0 stands for a missing file.
+
+The rest of the undo follows files through renames, and may wrongly pair a deletion and a new file as a rename. A trail
+stays at one path and ignores who owns which line, so the checks of an undo can use it to catch such a mistake.
 """
 
 from __future__ import annotations
@@ -37,7 +40,8 @@ class Trail(NamedTuple):
         first = self.own[0]
         if any(entry.kind is EntryKind.UNDO or not entry.after.mode for entry in self.others):
             return False
-        # `at_head` is the version that HEAD had at the time of a change, or '' if it had none.
+        # `at_head` is the version that HEAD had at the time of a change, or '' if it had none. If it has changed, a
+        # commit may have removed the file.
         if any(entry.at_head != first.at_head for entry in (*self.own, *self.others)):
             return False
         # `before` is None if the file matched HEAD. A "mount point" is an empty placeholder file that a sandbox
@@ -62,7 +66,7 @@ class Trail(NamedTuple):
 
 
 def of_turns(work: Work, chosen: ChosenTurns) -> dict[str, Trail]:
-    """Return the trails of the chosen turns, by path. Raises: CheckoutError."""
+    """Return the trails of the chosen turns (an agent's work on one prompt each), by path. Raises: CheckoutError."""
     return _by_path(work, [*filter(chosen.includes, chosen.entries)])
 
 
@@ -84,7 +88,7 @@ def is_visible(work: Work, stored: Stored) -> bool:
 
 
 def in_persons_files(work: Work, trails: Mapping[str, Trail]) -> dict[str, Trail]:
-    """Return the trails that begin at a version of the file without any agent's changes.
+    """Return the trails that begin at a version of the file without any agent's changes, such as the user's notes.txt.
 
     A trail that began before the last `synapse-git adopt` is left out, since the owners in its entries may be outdated.
     """

@@ -1,8 +1,17 @@
 """Find the turns that an undo takes out, and decide which turn or writer each recorded change belongs to.
 
-A "turn" is an agent's work on one prompt. The recorded owners of a line name the agent, but not the turn. So an undo
-"replays" a file: it applies the recorded changes again, and treats each turn as a separate writer, such as "turn 3".
-`ChosenTurns.writer_of` gives the writer for each change.
+A "turn" is an agent's work on one prompt. The edit history has an `Entry` for each change of a file, with its time and
+its "writer" (an agent or the user). `Stored` is an entry with its id, checkout and path.
+
+The entries name the agent, but not the turn. So an undo "replays" a file: it applies the recorded changes again, and
+treats each turn as a separate writer. For `undo claude-1 3`:
+
+    the change                          `writer_of`    `includes`
+    claude-1 adds `retry()` in turn 3   "turn 3"       True
+    the user adds `log()` meanwhile     the user       False
+    claude-1 adds `save()` in turn 4    "turn 4"       False
+
+Start at those two methods of `ChosenTurns`.
 """
 
 from __future__ import annotations
@@ -39,9 +48,12 @@ class ChosenTurns:
     """The turns that a request names.
 
     Attributes:
-        writers: the writers that stand for the chosen turns in a replay.
+        turns: the chosen turns, oldest first. They last from the Unix time ``start`` to ``end``.
+        writers: the writers that stand for the chosen turns in a replay, such as "turn 3".
         is_inherited: the first chosen turn was by an earlier session with the same agent name.
-        entries: the history entries that name the agent during the turns, in any checkout, oldest first.
+        by_turn: the checkout's uncommitted changes, with every turn of the agent as a separate writer.
+        entries: the changes during the turns that the agent may have made, in any checkout, oldest first. `includes`
+            says which of them are undone.
 
     Raises:
         UsageError: if a turn is unknown.
@@ -54,26 +66,30 @@ class ChosenTurns:
         self._turn_by_writer = {_as_writer(turn.number): turn for turn in self._all_turns}
         self._times = TurnTimes(work.store, request.writer)
         self._adopted = AdoptedEntries(work, request.writer)
+
         self.agent = request.writer
         self.turns = self._named_turns()
         self.writers = frozenset(_as_writer(turn.number) for turn in self.turns)
         self.start, self.end = self.turns[0].start, self.turns[-1].end
         self.is_inherited = self._all_turns[-1].session != self.turns[0].session
         self.by_turn = TurnWork(work, request.writer, ())
-        in_span = self._times.entries(self.start, self.end)
-        self.entries = [stored for stored in in_span if self.turn_of(stored.entry) in self.writers]
-        self._repairs = _repairs(self.agent, self.entries)
-        self._included: set[int] = set()
-        own = list(filter(self._is_by_agent, self.entries))
-        last_at = max((stored.entry.at for stored in own), default=self.start)
-        for stored in own:
-            # An ignored database is not undone. Restoring an earlier version of its log would corrupt it.
-            if not changed_databases.is_sidecar(work.store, stored.worktree, stored.path, last_at):
-                self._included.add(stored.id)
+        # With `undo 2 4`, the period from start to end also has the changes of turn 3.
+        in_period = self._times.entries(self.start, self.end)
+        self.entries = [stored for stored in in_period if self.turn_of(stored.entry) in self.writers]
+
+        self._put_back_ids = _put_back_by_agent(self.agent, self.entries)
+        self._included_ids: set[int] = set()
+        by_agent = list(filter(self._is_by_agent, self.entries))
+        last_change_at = max((stored.entry.at for stored in by_agent), default=self.start)
+        for stored in by_agent:
+            # The pattern `*.db` ignores app.db, but not its "sidecar" app.db-wal. The undo leaves app.db alone, so
+            # restoring an earlier app.db-wal would corrupt the database.
+            if not changed_databases.is_sidecar(work.store, stored.worktree, stored.path, last_change_at):
+                self._included_ids.add(stored.id)
 
     def includes(self, stored: Stored | None) -> bool:
         """Return true if ``stored`` is one of the changes to undo."""
-        return stored is not None and stored.id in self._included
+        return stored is not None and stored.id in self._included_ids
 
     def writer_of(self, stored: Stored | None) -> Writer:
         """Return the writer that a change has in a replay. An unrecorded change (None) counts as the user's."""
@@ -84,11 +100,11 @@ class ChosenTurns:
             return UNDO
         if self._is_by_agent(stored):
             return self.turn_of(entry) or entry.writer
-        # The agent made this change, but it does not count for a turn. Somebody has adopted it, or the request spares
-        # it.
+        # The agent made this change, but it counts for no turn. Either `synapse-git adopt` has given it to another
+        # writer, or it is only probably the agent's and the request keeps such changes.
         if turn_review.is_by(self.agent, entry):
             return self._adopted.new_writer(stored) or entry.writer
-        # `author` is the entry's writer, marked as Git if Git only moved lines.
+        # Any other change keeps its writer. `author` marks it as Git's if Git only moved lines, as in a stash.
         return entry.author
 
     def undone_by(self, stored: Stored | None) -> Writers:
@@ -102,17 +118,20 @@ class ChosenTurns:
     def undone_since(self) -> Writers:
         """The agent's other turns that were undone after the chosen turns began, and were not restored since.
 
-        If one of these began earlier, the search goes back to its start, and so on.
+        Say turn 1 added `debug()`, turn 2 removed it, and turn 1 was then undone. The undo of turn 2 must not bring
+        `debug()` back, so it has to know of turn 1.
         """
         versions = FileVersions(self._work.store, self._work.tree)
         undone: set[Writer] = set()
         since = self.start
         while True:
+            # `standing` lists the changes by undos that nobody has reversed.
             for stored in undo_reversals.standing(self._work.store, versions, self._work.worktree, since):
                 undone |= self.undone_by(stored)
             earliest = self.start_of(frozenset(undone))
             if earliest >= since:
                 return self.strip(frozenset(undone))
+            # An undone turn began before `since`. The replay will start there, so search that period for undos too.
             since = earliest
 
     def undone_entries(self) -> list[Stored]:
@@ -133,7 +152,10 @@ class ChosenTurns:
         return owners - self.writers
 
     def built_on(self, path: str, builders: Writers, line: int = 0, detail: str = "") -> KeptChange:
-        """Return the report that the changes of ``builders`` depend on the chosen turns' changes in ``path``."""
+        """Return the report that the changes of ``builders`` depend on the chosen turns' changes in ``path``.
+
+        If turn 3 is chosen, and turn 4 and Ben have built on it, the report names the agent and Ben, and the turn 4.
+        """
         numbers = (turn.number for writer, turn in self._turn_by_writer.items() if writer in builders)
         later = sorted(number for number in numbers if number > self.turns[0].number)
         names = self.names_of(builders - {LATER, PUT_ASIDE})
@@ -154,20 +176,22 @@ class ChosenTurns:
 
     def turn_of(self, entry: Entry) -> Writer | None:
         """Return the writer for the turn to which the change belongs, or None if it was made between turns."""
+        # A subagent's change belongs to the turn that started the subagent, even if it is made after that turn.
         at = self._times.of(entry)
-        begun = bisect_right(self._all_turns, at, key=lambda turn: turn.start)
-        if begun and at < self._all_turns[begun - 1].end:
-            return _as_writer(self._all_turns[begun - 1].number)
+        turns_begun = bisect_right(self._all_turns, at, key=lambda turn: turn.start)
+        if turns_begun and at < self._all_turns[turns_begun - 1].end:
+            return _as_writer(self._all_turns[turns_begun - 1].number)
         return None
 
     def _is_by_agent(self, stored: Stored) -> bool:
         """Return true if the undo counts this change as the agent's, in whichever turn it was made."""
         entry = stored.entry
-        # A doubtful change may be either the agent's or the user's. Drop the doubt if the request or an adoption
-        # settles it.
+        # A file changed while the agent ran `go build`, so the user may have saved it: the change is "doubtful". It
+        # counts as the agent's with `--with-doubtful`, or if the user has given it to the agent by `synapse-git adopt`.
         if entry.writer.is_doubtful and (self._request.with_doubtful or self._adopted.was_given_to_agent(stored)):
             entry = replace(entry, writer=replace(entry.writer, doubt=""))
-        is_own = turn_review.is_by(self.agent, entry) or stored.id in self._repairs
+        is_own = turn_review.is_by(self.agent, entry) or stored.id in self._put_back_ids
+        # `spares` is true for a change that the request keeps, as when it is only probably the agent's.
         if not is_own or self._request.spares(stored.entry.writer):
             return False
         return self._adopted.new_writer(stored) is None
@@ -177,26 +201,31 @@ def _as_writer(number: int) -> Writer:
     return Writer((f"turn {number}",))
 
 
-def _repairs(agent: str, entries: Sequence[Stored]) -> set[int]:
-    """Return the ids of the ``entries`` in which the agent restored a version that it had replaced at that path.
+def _put_back_by_agent(agent: str, entries: Sequence[Stored]) -> set[int]:
+    """Return the ids of the agent's own changes that the history has recorded like a `git stash pop`.
 
-    When others' changes return like this, the history marks the entry like a stash pop, which belongs to no turn. But
-    the entry may be one half of a rename by the agent, so the undo has to include it.
+    If somebody's lost changes return to a file, the history marks the entry as a "pop", which belongs to no turn. But
+    the agent may have only put back what it had replaced. Such an entry can be one half of a rename, so the undo has to
+    include it.
     """
+    # A `call` is one tool call of the agent, and a `blob` is the id of a content.
     written_in_call = set()
     for stored in entries:
         if stored.entry.after.blob and turn_review.is_by(agent, stored.entry):
             written_in_call.add((stored.entry.call, stored.entry.after.blob))
     replaced = set()
-    repair_ids = set()
+    put_back_ids = set()
     for stored in entries:
         entry, location = stored.entry, (stored.worktree, stored.path)
-        # Moving a file off a path that somebody had deleted earlier looks like the return of that deletion.
+        # The user had deleted a.py, and the agent runs `mv x.py a.py`, and later `mv a.py b.py`. The second move looks
+        # like the return of the user's deletion. But the same call wrote the deleted content elsewhere.
         is_moved_away = entry.before and not entry.after.mode and (entry.call, entry.before.blob) in written_in_call
-        is_return = entry.moved == "pop" and (is_moved_away or (location, entry.after.blob) in replaced)
-        if is_return and turn_review.is_by(agent, replace(entry, moved="")):
-            repair_ids.add(stored.id)
-        # `victims` are the writers who lost uncommitted changes through this entry.
+        # The agent discarded Ben's changes with `git checkout a.py`, and now copies his version back.
+        restores_replaced = (location, entry.after.blob) in replaced
+        is_put_back = entry.moved == "pop" and (is_moved_away or restores_replaced)
+        if is_put_back and turn_review.is_by(agent, replace(entry, moved="")):
+            put_back_ids.add(stored.id)
         elif entry.victims and entry.before and turn_review.is_by(agent, entry):
+            # The agent has replaced a version that had uncommitted changes by others, the `victims`.
             replaced.add((location, entry.before.blob))
-    return repair_ids
+    return put_back_ids

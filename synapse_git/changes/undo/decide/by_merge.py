@@ -2,7 +2,11 @@
 
 The undo of turns (an agent's work on one prompt each) normally "replays" a file's recorded changes, to learn which turn
 wrote which line. But a replay sees a pulled commit only as one diff, and has to guess where lines are equal. A clean
-merge is more reliable: it gives the same result as `git revert`.
+merge is more reliable: it gives the same result as `git revert`. Start at `reverted`.
+
+Say the chosen turn changed a file from version A to B, and later commits made it C. The merge has B as its base, and
+combines C with A. A `Timeline` has the first version, and each write since with its ``result``. A version (`Blob`)
+whose ``mode`` is 0 stands for a missing file.
 """
 
 from __future__ import annotations
@@ -44,6 +48,7 @@ def reverted(tree: WorkingTree, part: FilePart, timeline: Timeline, turns: Write
             # Ben's line.
             return None
         version = last
+    # `version` is now the latest one. Revert the newest patch first.
     for before, after in reversed(patches):
         merged = _revert(tree, before, after, version, is_text=part.lines is not None)
         if merged is None:
@@ -55,7 +60,8 @@ def reverted(tree: WorkingTree, part: FilePart, timeline: Timeline, turns: Write
 def lines_of(part: FilePart, timeline: Timeline, merged: Blob, turns: Writers) -> list[Line]:
     """Return the file's lines with their owners, as if ``turns`` had changed ``merged`` into the current version.
 
-    Any other line that the file lacked before the turns gets the placeholder owner `LATER`.
+    A line's owners are who added or removed it. Any other line that the file lacked before the turns, such as one from
+    a pull, gets `LATER`, the placeholder for an unknown writer.
     """
     earlier_texts = set(line_matching.split(timeline.first.content or b""))
     lines = []
@@ -68,7 +74,10 @@ def lines_of(part: FilePart, timeline: Timeline, merged: Blob, turns: Writers) -
 
 
 def _has_left_and_returned(footprint: Footprint, later: Sequence[Write]) -> bool:
-    """Return true if the ``later`` writes took out some of the hunks in ``footprint``, and then brought hunks back."""
+    """Return true if the ``later`` writes took out some of a patch's hunks (its ``footprint``), and brought hunks back.
+
+    For a patch with one hunk, the counts are then 0 and 1. Writes by Git, such as a stash and its pop, do not count.
+    """
     counts = [footprint.count_in(write.result or MISSING) for write in later if write.writer.how != "git"]
     return bool(counts) and min(counts) < counts[-1]
 

@@ -1,4 +1,9 @@
-"""Describe why a whole file cannot be undone. Conflicts at single lines come from `check.dependent_changes`."""
+"""Describe why a whole file cannot be undone. Conflicts at single lines come from `check.dependent_changes`.
+
+Say the agent Ana replaced logo.png, and Ben then replaced it again. Ben has "built on" her change, and the report names
+him. A `FilePart` has the facts about the file: ``others`` are the writers of such later changes, and ``now.mode`` is 0
+if the file is deleted. ``choice.turns`` is None if all of Ana's changes are undone, and not those of single prompts.
+"""
 
 from __future__ import annotations
 
@@ -28,6 +33,7 @@ def in_one_piece(choice: Choice, part: FilePart) -> KeptChange:
 
 def in_new_file(choice: Choice, part: FilePart) -> KeptChange:
     """Report later changes to a file that the undone changes created."""
+    # Name the writers whose lines would stay. If the lines show none, name all later writers.
     builders = choice.strip(line_owners.owners(part.lines or ())) or part.others
     return _built_on(choice, part, builders, "the file was changed since")
 

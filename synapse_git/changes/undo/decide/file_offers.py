@@ -1,9 +1,14 @@
 """List the changes of a drafted undo that the user can choose one by one.
 
-Each such change is an `Offer`: a hunk, or a change to a whole file, such as a rename. Start at `of`.
+`undo --patch` asks about each of them, and `undo -- a.py:3` picks them by line. Each is an `Offer`. If the agent added
+`import os` at line 3 of a.py, changed line 16 to `limit = 25`, and created new.py, there are three offers: the hunks
+a.py:3 and a.py:16, and new.py as a whole. Start at `of`.
 
-The "owners" of a line are the agents or the user who added or removed it. The function ``strip`` removes the owners
-whose changes are undone from a set of owners.
+The "draft" is the undo of all these changes. It has a "step" for each path, whose ``target`` is the version to write.
+The offers are the differences between each file and that target.
+
+A `Line` has "owners": the agents or the user who added or removed it. The function ``strip`` removes the owners whose
+changes are undone from a set of owners. A version whose ``mode`` is 0 stands for a missing file.
 """
 
 from __future__ import annotations
@@ -32,7 +37,8 @@ from synapse_git.history.storage.records import Place
 def of(work: Work, draft: Draft, strip: OwnerFilter, writers: Writers) -> Iterator[FileOffers]:
     """Yield the offers for each file of ``draft``.
 
-    ``writers`` are some owners that ``strip`` removes. They mark the changed lines if the recorded owners do not fit.
+    ``writers`` are owners that ``strip`` removes. Where the changed lines have to be found by a diff, they get these
+    owners.
 
     Raises: CheckoutError.
     """
@@ -40,8 +46,8 @@ def of(work: Work, draft: Draft, strip: OwnerFilter, writers: Writers) -> Iterat
     present = {path: steps.present_version(work, path) for path in sorted(draft.steps)}
     versions.check_out(present.values())
     digest_of_files = _digest(present)
-    # If a rename is undone, `moves_to` is the name that the file gets back. That name gets no offers of its own, unless
-    # a file has it now.
+    # The undo of `mv a.py b.py` has two steps: one writes a.py, and one deletes b.py, with `moves_to="a.py"`. The
+    # rename is offered once, under b.py. So skip a.py, unless another file has that name now.
     old_names = {step.moves_to for step in draft.steps.values()}
     for path, step in sorted(draft.steps.items()):
         if path not in old_names or present[path].mode:
@@ -58,6 +64,7 @@ def with_renames_linked(work: Work, draft: Draft) -> Draft:
     old_names = {step.moves_to for step in draft.steps.values()}
     for file in work.files():
         step = draft.steps.get(file.path)
+        # A step without a target restores HEAD's version. HEAD has no b.py, so that deletes the file.
         if step and not (step.target or step.moves_to) and file.renamed_from:
             old = file.renamed_from.file
             if old.path not in old_names and old.owners == file.owners:
@@ -71,11 +78,12 @@ class FileOffers:
     """The changes that the undo would take out of one file.
 
     Attributes:
-        hunks: the offer for each hunk, with its position. Empty if the file can only be undone as a whole.
-        whole: an offer for all changes of the file, if the hunks do not cover them. Otherwise None.
+        hunks: the offer for each hunk, with its `Place`: (2, 3, 0) means that the undo replaces ``lines[2:3]`` with 0
+            lines. Empty if the file can only be undone as a whole.
+        whole: an offer for all changes of the file, if the hunks do not cover them, as for a rename. Otherwise None.
 
-    The argument ``state`` is a digest of all files of the undo. It goes into each offer's id, so a write to any of
-    these files invalidates all ids.
+    ``digest_of_files`` identifies the current versions of all files of the undo. It goes into each offer's id, so a
+    write to any of these files invalidates all ids.
     """
 
     def __init__(
@@ -86,40 +94,43 @@ class FileOffers:
         step: UndoStep,
         strip: OwnerFilter,
         writers: Writers,
-        state: str,
+        digest_of_files: str,
     ) -> None:
         self.path = step.path
         self._step = step
         self._strip = strip
+        # The file's uncommitted changes, or None if it has none.
         self._file = work.file(step.path)
         self._paths = Paths(self.path, self.path, self.path)
-        self._digest_of_files = state
-        version = steps.present_version(work, self.path)
-        # If a rename is undone, the step for the old name writes the content.
+        self._digest_of_files = digest_of_files
+        # In the undo of `mv a.py b.py`, the step for b.py only deletes it. The content is in the step for a.py.
         self._content_step = draft.steps.get(step.moves_to, step)
+
+        # Load the two versions to compare: `_now`, and `_target` after the full undo.
+        version = steps.present_version(work, self.path)
         self._now = versions.load(version) or Blob(version.mode, None)
-        # Unless a step is `raw`, its target is in the form that Git stores. Compare it with the file in that form.
         if self._file and not self._content_step.raw:
+            # With `core.autocrlf`, the file has CRLF on disk and LF in Git. This target is in Git's form (not `raw`),
+            # so use the file in that form too.
             self._now = Blob(self._file.mode, self._file.content)
         self._target = _target(work, self._content_step)
         is_replaced = not step.moves_to and any(other.moves_to == self.path for other in draft.steps.values())
         if is_replaced:
-            # The turn ran `mv a.py b.py`, and then created a new a.py. The undo gives that name back to b.py, so for
+            # The agent ran `mv a.py b.py`, and then created a new a.py. The undo gives that name back to b.py, so for
             # the new file it is a deletion.
             self._target = MISSING
-        # The content of an ignored file is never shown.
+
+        # The lines of an ignored file, such as `.env`, are never shown. A file with a Git filter cannot be divided.
         is_ignored = bool(step.state and step.state.ignored)
         is_filtered = bool(self._file and self._file.is_filtered)
         self._is_text = steps.is_text(self._now) and not (is_ignored or is_filtered)
         self._texts = line_matching.split(self._now.content or b"")
-        self._lines: Sequence[Line] = ()
-        self.hunks: dict[Offer, Place] = {}
-        if self._is_text and steps.is_text(self._target):
-            self._lines = self._line_owners(draft.cuts.get(self.path), writers)
-            self.hunks = dict(self._hunks())
-        elif self._is_text and not (self._target.mode or is_replaced):
-            self._lines = self._line_owners(draft.cuts.get(self.path), writers)
-        self.whole = self._whole()
+        is_edited_text = self._is_text and steps.is_text(self._target)
+        # A new file has no hunks, but its lines can be undone singly, and so need owners too.
+        is_new_text = self._is_text and not (self._target.mode or is_replaced)
+        self._lines = self._with_owners(draft.cuts.get(self.path), writers) if is_edited_text or is_new_text else ()
+        self.hunks: dict[Offer, Place] = dict(self._hunk_offers()) if is_edited_text else {}
+        self.whole = self._whole_offer()
 
     @property
     def offers(self) -> list[Offer]:
@@ -143,6 +154,7 @@ class FileOffers:
         is_deleted = steps.is_text(self._target) and not self._now.mode
         if self.whole and (is_new or is_deleted):
             yield self.whole, earlier, self._texts
+        # Add `shift` to a row of the current file to get the corresponding row of `earlier`.
         shift = 0
         for offer, (start, end, count) in self.hunks.items():
             yield offer, earlier[start + shift : start + shift + count], self._texts[start:end]
@@ -151,28 +163,33 @@ class FileOffers:
     def only(self, chosen: Sequence[Offer]) -> tuple[UndoStep, Cut]:
         """Return the step and the cut that undo only the ``chosen`` hunks or parts of hunks.
 
-        The file keeps its name and mode.
+        The file keeps its name and mode. The cut says which lines the result keeps, for the check that nothing which
+        stays depends on the undone lines.
         """
-        places, added = [], []
+        places, single_rows = [], []
         for offer in chosen:
             if offer in self.hunks:
                 places.append(self.hunks[offer])
             else:
-                added += [number - 1 for number in offer.added]
-        lines = hunks.only_at(places, self._lines, self._strip, added)
-        cut, rest = hunks.without(self._paths, lines, self._strip)
+                # A part of a hunk or of a new file lists its line numbers, counted from 1.
+                single_rows += [number - 1 for number in offer.added]
+        # Relabel all other changes as another writer's, so that `strip` leaves them in the file.
+        lines = hunks.only_at(places, self._lines, self._strip, single_rows)
+        cut, remaining_lines = hunks.without(self._paths, lines, self._strip)
+        # The remaining lines can be stored as the file's new owners only if they come from the stored ones. They do not
+        # for a renamed file (`origin`), or if they have the form on disk (`raw`).
         file, owned = self._file, None
         if file and not (file.origin or self._content_step.raw) and self._lines == file.owned.lines:
-            owned = file.owned._replace(lines=rest)
+            owned = file.owned._replace(lines=remaining_lines)
         target = Blob(self._now.mode, cut.content)
         step = self._step._replace(target=target, raw=self._content_step.raw, lines=lines, owned=owned)
         return step._replace(moves_to="", is_part=True), cut
 
-    def _line_owners(self, cut: Cut | None, writers: Writers) -> Sequence[Line]:
-        """Return the file's lines with owners from which the undo's result follows.
+    def _with_owners(self, cut: Cut | None, writers: Writers) -> Sequence[Line]:
+        """Return the file's lines, with owners such that undoing the owners' changes gives `_target`.
 
-        The known owners are used if they give that result. They may not if the undo restores an earlier version. Then
-        the changes are found by a diff, and attributed to ``writers``.
+        The draft's own lines are used if they give that result. They may not if the undo restores an earlier version.
+        Then the changes are found by a diff, and attributed to ``writers``.
         """
         for lines in (self._content_step.lines, cut.lines if cut else None):
             if lines and line_owners.current(lines) == self._texts:
@@ -181,7 +198,7 @@ class FileOffers:
                     return lines
         return hunks.by_diff(self._target.content or b"", self._now.content or b"", writers)
 
-    def _hunks(self) -> Iterator[tuple[Offer, Place]]:
+    def _hunk_offers(self) -> Iterator[tuple[Offer, Place]]:
         """Yield the offer for each hunk, with the hunk's position in the current file."""
         cut, _ = hunks.without(self._paths, self._lines, self._strip)
         texts, earlier = self._texts, line_matching.split(cut.content)
@@ -191,8 +208,10 @@ class FileOffers:
         for place in steps.places_of(cut):
             start, end, count = place
             removed = earlier[start + shift : start + shift + count]
-            rows = [start + index for index in _inserted(removed, texts[start:end])]
-            added = tuple(row + 1 for row in rows if adders[row] and not self._strip(adders[row]))
+            # The hunk changed `limit = 30` to `limit = 25`, and added `import os` above it. The new line can be undone
+            # without the rest of the hunk, if only the undone writer added it.
+            inserted_rows = [start + index for index in _inserted(removed, texts[start:end])]
+            added = tuple(row + 1 for row in inserted_rows if adders[row] and not self._strip(adders[row]))
             diff = _marked(" ", texts[max(start - CONTEXT_LINES, 0) : start])
             diff += _marked("-", removed)
             diff += _marked("+", texts[start:end])
@@ -200,7 +219,7 @@ class FileOffers:
             shift += count - (end - start)
             yield self._offer("", *hunks.touched_lines(place, len(texts)), diff, added), place
 
-    def _whole(self) -> Offer | None:
+    def _whole_offer(self) -> Offer | None:
         """Return the offer for the file as a whole, or None if the hunks cover all of its changes."""
         if self._step.moves_to:
             return self._offer(f"renamed from {repo_paths.show(self._step.moves_to)}")
@@ -220,6 +239,7 @@ class FileOffers:
     def _offer(
         self, whole: str, first: int = 0, last: int = 0, diff: tuple[str, ...] = (), added: tuple[int, ...] = ()
     ) -> Offer:
+        """Return an offer with a new id. ``whole`` says what happened to the file, and is empty for a hunk."""
         identity = _digest((self._digest_of_files, self.path, whole, first, last, diff))
         return Offer(identity, self.path, whole, first, last, diff, added=added)
 
@@ -232,6 +252,8 @@ def _inserted(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[int]:
     """
     pairs = line_matching.edited_pairs(old, new)
     wrapped = line_matching.rewrapped(old, new)
+    # `pairs` matches old lines with their edited versions. Look at each gap between two pairs. If it has no old line,
+    # its new lines are insertions, unless they come from wrapping a long line.
     for (old_above, new_above), (old_end, new_end) in pairwise([(-1, -1), *pairs, (len(old), len(new))]):
         if old_end == old_above + 1:
             yield from (index for index in range(new_above + 1, new_end) if index not in wrapped)

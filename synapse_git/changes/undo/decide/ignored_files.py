@@ -1,7 +1,12 @@
 """Handle the Git-ignored files that an agent created, destroyed or overwrote in the turns being undone.
 
-A "turn" is the agent's work on one prompt. If a turn overwrote ``.env``, for example, its undo restores the file where
-that is safe, and otherwise names the file in the report. Start at `added_to`.
+A "turn" is the agent's work on one prompt. Say the user's `.env` had `KEY=mine`, and a turn made it `KEY=test`. The
+undo restores `KEY=mine` from the edit history. But if the user has edited `.env` since, the undo leaves the file, and
+only reports it as `Updated`, with the time of the earlier copy. Ignored files are never undone line by line. Start at
+`added_to`.
+
+The history has an `Entry` for each change, with the file's versions ``before`` and ``after`` it. A version has the id
+of its content in ``blob``. Its ``mode`` is 0 if there was no file.
 """
 
 from __future__ import annotations
@@ -31,17 +36,18 @@ def _overwritten(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) ->
     """
     first_ids: dict[str, int] = {}
     # For each file that the turns created, the id of their latest entry, as long as nobody else wrote in between.
-    created: dict[str, int] = {}
+    latest_own_ids: dict[str, int] = {}
     for stored in chosen.entries:
         entry, path = stored.entry, stored.path
         is_own = entry.writer.may_be(chosen.agent) and entry.writer.how != "git" and entry.kind is not EntryKind.UNDO
         if stored.worktree != work.worktree or not (is_own and entry.ignored and matches(path, pathspecs)):
             continue
-        previous = work.store.entry_before(stored) if path in created else None
-        if not (entry.before and entry.before.mode) or (previous and previous.id == created[path]):
-            created[path] = stored.id
-        # A disposable content was generated, or was a sandbox's placeholder.
+        creates_file = not (entry.before and entry.before.mode)
+        previous = work.store.entry_before(stored) if path in latest_own_ids else None
+        if creates_file or (previous and previous.id == latest_own_ids[path]):
+            latest_own_ids[path] = stored.id
         elif not entry.is_disposable:
+            # The replaced content is worth restoring: it was neither generated, nor a sandbox's placeholder.
             first_ids.setdefault(path, stored.id)
     return {path: work.store.entries_from(work.worktree, path, first_ids[path]) for path in sorted(first_ids)}
 
@@ -64,34 +70,37 @@ def created(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) -> set[
 
 
 def added_to(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], draft: Draft) -> Draft:
-    """Add the ignored files that the turns overwrote to ``draft``.
+    """Return ``draft``, the undo as planned so far, with the ignored files that the turns overwrote.
 
-    A file gets its earlier version back, unless it was written since or restoring it is unsafe. It is then only
-    reported.
+    Each such file gets a step that restores it, or is reported in ``draft.ignored``. If its earlier content was not
+    kept, it is reported as a failure in ``draft.left``.
 
     Raises: CheckoutError.
     """
     updated, steps, spans, left = [], dict(draft.steps), dict(draft.earlier), list(draft.left)
     for path, history in _overwritten(work, chosen, pathspecs).items():
-        entries = [stored.entry for stored in history]
-        earlier, state = entries[0].before, work.store.file(work.worktree, path)
+        first = history[0].entry
+        # `state` is the history's record of the file as it is now, if it has one.
+        earlier, state = first.before, work.store.file(work.worktree, path)
         # The draft may already have the file, if it was ignored for only a part of the turn.
         if earlier is None or path in draft.steps:
             continue
+        # The file already has its earlier content again.
         if state and state.copy.blob and (state.copy.mode, state.copy.blob) == (earlier.mode, earlier.blob):
             continue
-        only_turns_wrote = all(chosen.includes(stored) or _is_undo_or_undone(stored, history) for stored in history)
-        is_state_known = state.ignored if state else not os.path.lexists(work.tree.full(path))
-        # An earlier app.db beside today's app.db-wal would be corrupt. Only `synapse-git recover` restores both.
+        # An SQLite database must be restored together with its log: an earlier app.db beside today's app.db-wal would
+        # be corrupt. Only `synapse-git recover` restores both. `log_copied_at` is 0 if there was no log then.
         lost = versions.before(work.store, work.tree.root, history[0])
-        logged_at = databases.logged_at(work.store, lost, max(chosen.start, earlier.at))
-        has_log = logged_at or databases.standing_logs(lost.full)
-        if has_log or not (only_turns_wrote and is_state_known and any(map(_destroys, entries))):
-            is_kept = work.store.blobs.is_intact(earlier.blob)
-            updated.append(Updated(path, max(earlier.at, logged_at) if is_kept else 0.0))
+        log_copied_at = databases.logged_at(work.store, lost, max(chosen.start, earlier.at))
+        has_log = log_copied_at or databases.standing_logs(lost.full)
+        is_state_known = state.ignored if state else not os.path.lexists(work.tree.full(path))
+        if has_log or not is_state_known or not _only_turns_destroyed(chosen, history):
+            # Leave the file, and tell the user the time of the copy to recover. 0 means that there is no copy.
+            has_copy = work.store.blobs.is_intact(earlier.blob)
+            updated.append(Updated(path, max(earlier.at, log_copied_at) if has_copy else 0.0))
         elif target := load(work, earlier):
             steps[path] = UndoStep(path, state, target, raw=True)
-            spans[path] = TimeSpan(0.0, entries[0].at)
+            spans[path] = TimeSpan(0.0, first.at)
         else:
             detail = "the turn destroyed this ignored file, and the history has no copy of its last content"
             left.append(KeptChange(path, "failed", detail=detail))
@@ -103,26 +112,37 @@ def added_to(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], draft:
 def _with_databases(
     work: Work, chosen: ChosenTurns, pathspecs: Collection[str], updated: list[Updated], handled: Collection[str]
 ) -> list[Updated]:
-    """Return ``updated`` with a new row for each changed database, except those in ``handled``.
+    """Return ``updated`` with a report for each ignored database that the turns changed, except those in ``handled``.
 
-    The row replaces any existing one, because the copy from which a database can be recovered also depends on its log.
+    A turn may have written only app.db-wal, and app.db is still reported. If app.db has a report already, the new one
+    replaces it, because the time to which a database can be recovered also depends on its log.
     """
     own_entries = []
     for stored in chosen.entries:
         if stored.worktree == work.worktree and stored.entry.writer.may_be(chosen.agent):
             own_entries.append(stored)
     changed = changed_databases.changes_by_path(work.store, own_entries)
-    rows = [file for file in updated if file.path not in changed]
+    reports = [file for file in updated if file.path not in changed]
     for path, changes in changed.items():
         if path in handled or not matches(path, pathspecs):
             continue
         if recovery := changed_databases.way_back(work.store, path, changes, chosen.start):
-            rows.append(Updated(path, recovery.at, recovery.is_outdated))
-    return sorted(rows, key=lambda file: file.path)
+            reports.append(Updated(path, recovery.at, recovery.is_outdated))
+    return sorted(reports, key=lambda file: file.path)
+
+
+def _only_turns_destroyed(chosen: ChosenTurns, history: list[Stored]) -> bool:
+    """Return true if the file's content was destroyed, and no change remains in it but those of the chosen turns."""
+    only_turns_wrote = all(chosen.includes(stored) or _is_undo_or_undone(stored, history) for stored in history)
+    return only_turns_wrote and any(_destroys(stored.entry) for stored in history)
 
 
 def _is_undo_or_undone(stored: Stored, history: list[Stored]) -> bool:
-    """Return true if the change is an undo, or if a later undo has reversed it."""
+    """Return true if the change is an undo, or if a later undo has restored a version from before it.
+
+    Turn 2 wrote `KEY=b`, turn 3 wrote `KEY=c`, and turn 3 was undone. Neither turn 3 nor its undo keeps the undo of
+    turn 2 from restoring the file.
+    """
     undos = (later.entry for later in history if later.id > stored.id and later.entry.kind is EntryKind.UNDO)
     earlier_blobs = {older.entry.before.blob for older in history if older.id <= stored.id and older.entry.before}
     return stored.entry.kind is EntryKind.UNDO or any(undo.after.blob in earlier_blobs for undo in undos)

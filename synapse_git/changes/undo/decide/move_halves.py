@@ -29,8 +29,9 @@ class MoveHalves:
                     offers.append(offer)
                     removed.append(before[old_rows.start : old_rows.stop])
                     added.append(after[new_rows.start : new_rows.stop])
+        # `pairs` maps each moved line from where it was removed to where it was added. A position's `run` is an index
+        # into `removed` or `added`, and so into `offers` too.
         pairs = equal_blocks.pair_lines(removed, added)
-        # `run` is an index into `removed` or `added`, and so into `offers` too.
         for cut, paste in {(source.run, target.run) for source, target in pairs.items()}:
             move = self._move_of(offers[cut]) | self._move_of(offers[paste])
             self._moves.update(dict.fromkeys(move, move))
@@ -52,12 +53,14 @@ class MoveHalves:
     def labelled(self, offer: Offer) -> Offer:
         """Return ``offer`` with `Offer.move` set, if it forms a move with other offers.
 
-        An offer with moved lines also gets an empty `Offer.added`, because undoing those lines alone would lose them.
+        `Offer.added` lists the lines that may be undone singly. It is emptied for an offer with moved lines, because
+        undoing such a line alone would lose it.
         """
         move = self._moves.get(offer)
         if move is None:
             return offer
         if len(move) == 1:
+            # The block has moved within this one change, so there is no other half.
             return replace(offer, added=())
         return replace(offer, move=min(half.id for half in move), added=())
 

@@ -1,7 +1,15 @@
 """Narrow the draft of an undo to the changes that the user chose, by line range or one by one.
 
-The changes that can be chosen are `Offer`s. A "part" of an offer is a range of its added lines, with an id such as
-``ab12:3-5``. An "obstacle" is a reason to refuse the whole undo. Start at `narrowed`.
+The draft is the full undo, with a "step" that writes each path. The changes that can be chosen are `Offer`s: hunks, or
+whole files. Say the agent changed the lines 3 and 16 of a.py. A request chooses in one of two ways:
+
+- By range (``request.lines``): `undo -- a.py:3` undoes the hunk at line 3. Other named files are undone in full.
+- By id (``request.changes``): `undo --patch` first lists the offers (``request.lists_changes``) and asks about each.
+  It then sends a second request, with the ids of those that the user accepted.
+
+A "part" of an offer is a range of its added lines, with an id such as ``ab12:3-5``. The draft's ``obstacles`` are the
+reasons to refuse the whole undo. Its ``left`` reports the changes that stay without stopping the undo. Start at
+`narrowed`.
 """
 
 from __future__ import annotations
@@ -18,7 +26,7 @@ from synapse_git.changes.undo.decide.move_halves import MoveHalves
 from synapse_git.changes.undo.model.drafts import Draft
 from synapse_git.changes.undo.request import KeptChange, LineRange, Offer, UndoRequest
 
-_LINKED = "it exchanges names with another file. Choose both files"
+_SWAPS_NAMES = "it exchanges names with another file. Choose both files"
 _SHOWN_PLACES = 10
 _PART_ID = re.compile(r"(\w+):([0-9]{1,9})-([0-9]{1,9})")
 
@@ -37,16 +45,21 @@ def other_ends(files: Sequence[FileOffers], request: UndoRequest) -> set[str]:
 
 
 def narrowed(files: Sequence[FileOffers], request: UndoRequest, draft: Draft, unnamed: Collection[str]) -> Draft:
-    """Return a draft with only the chosen changes. ``unnamed`` is the result of `other_ends`.
+    """Return a draft with only the chosen changes.
+
+    ``unnamed`` is the result of `other_ends`: the files that take part only for their half of a moved block.
 
     Raises:
         UsageError: if a chosen id is outdated.
     """
     moves = MoveHalves(files)
     parts = _parts_by_id(files, moves, request.changes)
-    in_new_files = _parts_of_new_files(files, moves, request.lines) if request.lists_changes else {}
-    parts |= {part.id: part for part in in_new_files.values()}
+    parts_by_range = _parts_of_new_files(files, moves, request.lines) if request.lists_changes else {}
+    parts |= {part.id: part for part in parts_by_range.values()}
+    # The user did not ask about the unnamed files, so do not report what stays in them.
     draft = replace(draft, left=[kept_change for kept_change in draft.left if kept_change.path not in unnamed])
+
+    # Find the chosen offers. `moves.complete` adds the other half of each moved block.
     if request.changes:
         wanted = moves.complete(_by_id(files, set(request.changes) - parts.keys()))
         chosen = _by_path(files, wanted, parts.values())
@@ -55,10 +68,12 @@ def narrowed(files: Sequence[FileOffers], request: UndoRequest, draft: Draft, un
         named = [file for file in files if file.path not in unnamed]
         wanted = moves.complete(_in_ranges(named, request.lines))
         chosen = _by_path(files, wanted, parts.values())
-        draft = _with_missed_ranges(files, [lines for lines in request.lines if lines not in in_new_files], draft)
+        draft = _with_missed_ranges(files, [lines for lines in request.lines if lines not in parts_by_range], draft)
+
     partial = {file.path for file in files if not _is_fully_chosen(file, chosen[file.path], request, unnamed)}
     draft = _with_chosen_steps(files, chosen, partial, draft)
     labelled = [moves.labelled(offer) for file in files for offer in chosen[file.path]]
+    # `is_narrowed` tells the later checks that other changes of the same writer may stay.
     return replace(draft, chosen=labelled, is_narrowed=bool(draft.is_narrowed or partial or request.lines))
 
 
@@ -72,11 +87,15 @@ def _by_path(files: Sequence[FileOffers], wanted: Collection[Offer], parts: Coll
 
 
 def _without_unchosen_obstacles(draft: Draft, chosen: _Chosen) -> Draft:
-    """Drop the obstacles of the files without a chosen change. This applies when changes are chosen by id."""
+    """Drop the obstacles of the files without a chosen change. This applies when changes are chosen by id.
+
+    If the user accepts only a hunk of a.py, a conflict in b.py is no reason to refuse.
+    """
     return replace(
         draft,
         is_narrowed=bool(draft.obstacles or draft.left),
         obstacles=[obstacle for obstacle in draft.obstacles if chosen.get(obstacle.path)],
+        # A cut makes the dependency check look at a file. Without a step, the file had no offer to choose.
         cuts={path: cut for path, cut in draft.cuts.items() if path in draft.steps},
         # The changes that stay were already reported when the offers were listed.
         left=(),
@@ -84,7 +103,7 @@ def _without_unchosen_obstacles(draft: Draft, chosen: _Chosen) -> Draft:
 
 
 def _with_chosen_steps(files: Sequence[FileOffers], chosen: _Chosen, partial: Collection[str], draft: Draft) -> Draft:
-    """Replace the steps of the ``partial`` files with ones that undo only the chosen changes."""
+    """Give each file in ``partial`` a step that undoes only its chosen changes, or no step if none is chosen."""
     # Say a.py and b.py swapped their names, and only a hunk of a.py is chosen. That file keeps its name, so this drops
     # the step of b.py too. If b.py was chosen, it becomes an obstacle below.
     draft = draft.without(partial)
@@ -94,7 +113,7 @@ def _with_chosen_steps(files: Sequence[FileOffers], chosen: _Chosen, partial: Co
         if offers and file.path in partial:
             steps[file.path], cuts[file.path] = file.only(offers)
         elif offers and file.path not in steps:
-            obstacles.append(KeptChange(file.path, "name_taken", detail=_LINKED))
+            obstacles.append(KeptChange(file.path, "name_taken", detail=_SWAPS_NAMES))
     return replace(draft, steps=steps, cuts=cuts, obstacles=obstacles)
 
 
@@ -119,14 +138,16 @@ def _by_id(files: Sequence[FileOffers], ids: Collection[str]) -> list[Offer]:
 
 
 def _parts_by_id(files: Sequence[FileOffers], moves: MoveHalves, ids: Sequence[str]) -> dict[str, Offer]:
-    """Return, by id, the `Offer.part` for each of ``ids`` that names a part. Raises: UsageError."""
+    """Return the parts among ``ids``, by id: ``ab12:3-5`` is lines 3-5 of the offer ``ab12``. Raises: UsageError."""
     parts = {}
     for id_match in filter(None, map(_PART_ID.fullmatch, ids)):
-        hunk = moves.labelled(_by_id(files, [id_match[1]])[0])
-        part = hunk.part(int(id_match[2]), int(id_match[3]))
+        part_id, hunk_id, first, last = id_match.group(0, 1, 2, 3)
+        # `labelled` makes moved lines unavailable as a part, because undoing them alone would lose them.
+        hunk = moves.labelled(_by_id(files, [hunk_id])[0])
+        part = hunk.part(int(first), int(last))
         if part is None:
             raise UsageError(f"those lines cannot be undone without the rest of {hunk.place}. Nothing was undone")
-        parts[id_match[0]] = part
+        parts[part_id] = part
     return parts
 
 
@@ -158,7 +179,10 @@ def _in_ranges(files: Sequence[FileOffers], ranges: Sequence[LineRange]) -> list
 
 
 def _with_missed_ranges(files: Sequence[FileOffers], ranges: Sequence[LineRange], draft: Draft) -> Draft:
-    """Add an obstacle for each range that chooses nothing, since it may be mistyped."""
+    """Add an obstacle for each range that chooses nothing, since it may be mistyped.
+
+    If the agent changed the lines 3 and 16, `undo -- a.py:9` is refused, and the refusal names those two lines.
+    """
     obstacles = list(draft.obstacles)
     offers_by_path = {file.path: file.offers for file in files}
     for lines in ranges:
@@ -166,6 +190,7 @@ def _with_missed_ranges(files: Sequence[FileOffers], ranges: Sequence[LineRange]
         is_refused = any(report.path == lines.path for report in obstacles)
         if is_refused or any(map(lines.chooses, offers)):
             continue
+        # If the file has no offers because its changes are committed, say only that, and not that there is no change.
         reasons = [report for report in draft.left if report.path == lines.path]
         if offers or not reasons:
             reasons.append(KeptChange(lines.path, "no_change", line=lines.first, detail=_explain_miss(offers)))

@@ -1,6 +1,11 @@
 """Turn an undo's decisions about files into one step for each path. Start at `draft`.
 
-Files and paths differ when renames are undone: one file may get the name that another file gives up.
+A "step" writes or deletes one path. Files and paths differ when renames are undone. Say an agent ran `mv a.py b.py`.
+There is one decision, that b.py goes back to a.py. It needs two steps: write a.py, and delete b.py. If the agent also
+created a new a.py, that file's deletion needs no step, because the write replaces it.
+
+The result is a `Draft`. Its ``obstacles`` are the reasons to refuse the whole undo, and ``left`` reports the changes
+that stay without stopping it. A `TimeSpan` is the period in which a file had the version that it goes back to.
 """
 
 from __future__ import annotations
@@ -46,11 +51,13 @@ def draft(work: Work, versions: FileVersions, decisions: Sequence[Decision]) -> 
         # A relabelling step keeps a file's content, and only removes the undone writer from its owners.
         for relabel in part.relabels:
             steps[relabel.path] = relabel
+        # A cut says which lines the result keeps. It is only passed on, for a later check.
         if cut:
             cuts[part.path] = cut
         if step:
             # `paths.whole` is the file's name now, and `step.path` its name after the undo.
             routes.append(_Route(part.paths.whole, "" if step.deletes else step.path, step, span))
+
     present = {}
     for route in routes:
         for path in filter(None, (route.source, route.destination)):
@@ -60,6 +67,8 @@ def draft(work: Work, versions: FileVersions, decisions: Sequence[Decision]) -> 
     while blocked := _blocked(routes, present):
         obstacles += map(_obstacle, blocked)
         routes = [route for route in routes if route not in blocked]
+
+    # A path gets the file that arrives there. If none does, the file that leaves it makes the step a deletion.
     leaving = {route.source: route for route in routes if route.source}
     arriving = {route.destination: route for route in routes if route.destination}
     earlier = {}
@@ -101,6 +110,7 @@ def _blocked(routes: Sequence[_Route], present: Mapping[str, VersionRef]) -> lis
     If the turn ran `mv a.py b.py`, and somebody has since created a new a.py, the route from b.py to a.py is blocked.
     Two files that swap their names do not block each other.
     """
+    # Count the files that each path would have after all moves. A `mode` of 0 means that it has none now.
     occupants = Counter(path for path, version in present.items() if version.mode)
     occupants.subtract(route.source for route in routes if route.source)
     occupants.update(route.destination for route in routes if route.destination)

@@ -3,8 +3,10 @@
 A "turn" is an agent's work on one prompt. Say a turn adds a line, and a commit hook reformats it. Undoing the turn
 should remove the reformatted line too. This always applies to commit hooks, and on request to the user's corrections.
 
-`take_along` splits such a write in two. The first part has the changes to the turns' lines, and counts as the turns'.
-The second part has the rest, and keeps its writer.
+Start at `take_along`, which splits such a write in two. If the hook has changed the quotes in a line of the turn and in
+an older line, the first write changes only the turn's line, and counts as the turn's. The second changes the older
+line, and keeps its writer. A `Write` has a writer and the whole file that resulted. A `Line` has who added it
+(``added_by``), which is empty for a line from before the writes.
 
 This module decides by who wrote. `added_layout` decides by what was written, and so also covers a formatter in the
 editor. This module does no I/O.
@@ -65,15 +67,15 @@ def take_along(
     texts_by_rule: dict[_Rule, set[bytes]] = {_rewritten_by_hooks: set(), _corrected: set()}
     for write in writes:
         version = write.result
-        # Give up if a version was not kept, or is not text. A mode of 0 means that this write deleted the file.
-        if version is None or (version.mode and not steps.is_text(version)):
+        # Give up if a version was not kept, or is not text.
+        if version is None or (version.exists and not steps.is_text(version)):
             return Amended(writes)
         rule: _Rule | None = None
         if write in by_hooks:
             rule = _rewritten_by_hooks
         elif with_corrections and write.writer == PERSON:
             rule = _corrected
-        if rule and version.mode:
+        if rule and version.exists:
             before = line_owners.current(lines)
             amended = Blob(version.mode, _amended(lines, _texts(version), turn, rule))
             if _texts(amended) != before:

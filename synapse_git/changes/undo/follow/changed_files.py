@@ -1,7 +1,8 @@
 """Find the files of a checkout that have changed since a given time, whether or not the changes are committed.
 
-An undo uses this to see what has happened since the changes that it takes out. The search compares contents. It does
-not need the commit that has those changes, which an amend, a rebase or a squash may have replaced.
+Say an agent added `total()` at 10:00, and that is to be undone. A file that has changed since 10:00 may call `total()`
+by now, or may be the same file under a new name. `ChangedFiles.files` lists such files by comparing contents. It does
+not need the agent's commit, which an amend, a rebase or a squash may have replaced.
 """
 
 from __future__ import annotations
@@ -45,8 +46,9 @@ class ChangedFiles:
         for stored in self._work.store.entries_of(self._work.worktree, path):
             if stored.entry.at > self._since:
                 continue
-            # This is the last history entry up to `since`. Use its result, unless a commit changed the file between the
-            # entry and `since`.
+            # This is the last entry up to `since`. Its result is the answer, unless a commit or a pull changed the file
+            # before `since`. That is ruled out if the entry was made on top of the version in `base`, or if it is from
+            # the same second as `since`, and so newer than `base`.
             is_after_base = stored.entry.at >= int(self._since)
             if is_after_base or self._versions.at_head(stored) == in_base:
                 return self._versions.change(stored).after

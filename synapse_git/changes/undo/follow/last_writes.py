@@ -1,7 +1,10 @@
 """Find out from a file's history entries whether the writer being undone was the last to change it.
 
-If so, the undo can restore the exact version from before that writer's changes. A "writer" is an agent or the user. The
-function ``strip`` removes the undone writer from a set of writers. Functions may raise `CheckoutError`.
+If so, the undo can restore the exact version from before that writer's changes. Start at `find`. A "writer" is an agent
+or the user. The function ``strip`` takes the undone writer out of a set of writers, and leaves the others.
+
+An `Entry` is the history's record of one change. Its ``before`` is the version that it replaced, or None if that was
+HEAD's version. Its ``owners`` had uncommitted changes in that version. Functions may raise `CheckoutError`.
 """
 
 from __future__ import annotations
@@ -47,15 +50,14 @@ def find(work: Work, path: str, file: FileWork | None, strip: OwnerFilter) -> La
     entries: list[Entry] = []
     chain = _leading_to_now(work, path, file)
     for entry in chain:
-        if not _is_chosen(entry, strip) or involves_git(entry):
+        if not _is_by_writer(entry, strip) or involves_git(entry):
             break
         entries.insert(0, entry)
     if not entries:
         return None
-    # `Entry.owners` are the writers who had uncommitted changes in the file before that entry.
     had_lines = strip(entries[0].owners) != entries[0].owners
     # `chain` is an iterator, so this searches only the entries older than the one that ended the loop.
-    wrote_earlier = any(_is_chosen(entry, strip) for entry in chain)
+    wrote_earlier = any(_is_by_writer(entry, strip) for entry in chain)
     return LastWrites(entries, are_all=not had_lines and not wrote_earlier)
 
 
@@ -70,8 +72,7 @@ def involves_git(entry: Entry) -> bool:
 
 def owners_before(work: Work, entry: Entry, file: FileWork | None) -> Owned | None:
     """Return who owned each line of the version that ``entry`` replaced, or None if the entry does not record that."""
-    # `before` is None if that version was HEAD's. `ownership` may be None if all its changes were by the entry's
-    # writer.
+    # `ownership` may be None if all changes in that version were by the entry's writer.
     if entry.ownership is None or entry.before is None:
         return None
     content = in_gits_form(work.store.blobs.get(entry.before.blob) or b"", file)
@@ -102,25 +103,25 @@ def outdated_version(work: Work, file: FileWork, earlier_path: str, strip: Owner
     entries: list[Stored] = []
     for path in {file.path, earlier_path}:
         entries += _since_clean(work, path)
+    # Find Ben's first change. After it, collect who was undone, and who else has written the file.
     first = None
     undone_writers = later_writers = NOBODY
     for stored in sorted(entries, key=lambda stored: stored.id):
         entry = stored.entry
         if first is None:
-            if entry.kind is not EntryKind.UNDO and _is_chosen(entry, strip):
+            if entry.kind is not EntryKind.UNDO and _is_by_writer(entry, strip):
                 first = stored
         elif entry.undone_turns:
-            # This entry is an undo of only some turns (prompts) of Ana, such as her last one. The line owners name the
-            # agent, but not the turn, so they cannot tell which of her lines to leave out.
+            # Only some of Ana's turns (prompts) were undone. The line owners name the agent, but not the turn, so they
+            # cannot tell which of her lines to leave out.
             return None
         elif entry.undone:
-            # This entry is any other undo: `entry.undone` is set only for an undo, and has the file's state before it.
-            # Ana and Ben had changes then, and only Ben has any now (`file.owned.writers`). So Ana was undone.
+            # This is any other undo, and `entry.undone` is the file's state before it. Ana and Ben had changes then,
+            # and only Ben has any now (`file.owned.writers`). So Ana was undone.
             undone_writers |= entry.undone.ownership.owners - file.owned.writers
         else:
             later_writers |= {entry.writer}
-    # `first` is Ben's first change. It must be recorded under `earlier_path`, or else it replaced a version of another
-    # path. Whoever else has written the file after it must be among the undone writers.
+    # If Ben's first change is recorded under the new name, the version that it replaced is of the wrong path.
     if first is None or first.path != earlier_path or not undone_writers or strip(later_writers) - undone_writers:
         return None
     before = owners_before(work, first.entry, file)
@@ -172,13 +173,13 @@ def _since_clean(work: Work, path: str) -> Iterator[Stored]:
             return
 
 
-def _is_chosen(entry: Entry, strip: OwnerFilter) -> bool:
+def _is_by_writer(entry: Entry, strip: OwnerFilter) -> bool:
     return not strip(frozenset({entry.writer}))
 
 
 def _identity(copy: Copy) -> str:
     """Return the id of this version's content, or "missing" if there was no file."""
-    return copy.blob if copy.mode else "missing"
+    return copy.blob if copy.exists else "missing"
 
 
 def _head_content(lines: Sequence[Line]) -> bytes:

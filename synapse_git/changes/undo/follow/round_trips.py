@@ -1,9 +1,12 @@
 """Drop the changes in the history of one path that cancel each other out.
 
-This happens before renames are detected. Otherwise a deletion and its reversal, such as the stash of a new file and its
-pop, would look like renames. Each function takes and returns changes, oldest first.
+Say an agent creates a.py, and the user runs `git stash -u` and `git stash pop`. The history shows a.py created, deleted
+and created again. Renames are detected later, by pairing deletions with creations, and such a deletion could be taken
+for one. So only the first creation is kept.
 
-A "recovery" is a change that brought back a lost or undone version, such as a redo.
+Each function takes and returns changes, oldest first. A change has the file's versions ``before`` and ``after`` it, and
+its history entry as ``stored``. ``turns`` are the turns being undone, each an agent's work on one prompt. A "recovery"
+is a change that brought back a lost or undone version, such as a redo.
 """
 
 from __future__ import annotations
@@ -39,8 +42,8 @@ def without_undone(
 ) -> list[FileStep]:
     """Drop the changes of turns that an earlier undo has reversed exactly, and drop that undo.
 
-    A turn is an agent's work on one prompt. If turn 1 is being undone now, "turn 1, turn 2, undo of turn 2" becomes
-    "turn 1". The changes of ``turns`` themselves are kept. So is any change for which ``may_drop`` returns false.
+    If turn 1 is being undone now, "turn 1, turn 2, undo of turn 2" becomes "turn 1". The changes of ``turns`` are kept.
+    So is any change for which ``may_drop`` returns false.
     """
     result: list[FileStep] = []
     # In "turn 2, undo of turn 2, Ben's edit, redo", the redo brings back the lines of turn 2. Without the first two
@@ -73,18 +76,23 @@ def without_stashing(versions: FileVersions, changes: Sequence[FileStep]) -> lis
     result: list[FileStep] = []
     stash_at = None
     for change in changes:
+        # The user renames the repository's folder. The history records the changed files as deleted, and as popped when
+        # it finds them at the new path. Treat that deletion as the stash.
+        follows_deletion = len(result) > 1 and not result[-1].after.exists
+        if stash_at is None and change.moved == "pop" and follows_deletion:
+            stash_at = len(result) - 1 if versions.is_same(result[-1].before, change.after) else None
         # `moved` is "stash" if the file's changes went into the stash, and "pop" if they came back.
         if change.moved == "pop" and stash_at is not None:
             stash = result[stash_at]
             del result[stash_at:]
             if not versions.is_same(stash.before, change.after):
-                result.append(FileStep(stash.before, change.after, change.stored and _continued(change.stored, stash)))
+                result.append(FileStep(stash.before, change.after, change.stored and _merged(change.stored, stash)))
             stash_at = None
             continue
         if change.moved == "stash" and result:
             stash_at = len(result)
         elif change.stored and change.stored.entry.author.how != "git":
-            # Somebody has edited the file since the stash. Merging the stash with its pop would drop that edit.
+            # This change is an edit, and not Git's doing. Merging the stash with its pop would drop that edit.
             stash_at = None
         result.append(change)
     return result
@@ -97,8 +105,7 @@ def without_repeated_deletions(changes: Sequence[FileStep]) -> list[FileStep]:
     """
     result: list[FileStep] = []
     for change in changes:
-        # A mode of 0 means that the file is missing.
-        is_repeated = bool(result) and not result[-1].after.mode and not change.after.mode
+        is_repeated = bool(result) and not result[-1].after.exists and not change.after.exists
         if not (is_repeated and change.stored and _may_be_reset(change.stored.entry)):
             result.append(change)
     return result
@@ -111,7 +118,7 @@ def _may_be_reset(entry: Entry) -> bool:
     return entry.is_from_head and entry.kind is not EntryKind.UNDO and not is_agents_edit
 
 
-def _continued(pop: Stored, stash: FileStep) -> Stored:
+def _merged(pop: Stored, stash: FileStep) -> Stored:
     """Return ``pop``, altered to describe one change from the version before ``stash`` to the version after the pop."""
     before = stash.stored.entry.before if stash.stored else None
     # "head" marks a change that Git made along with HEAD, as in `git stash`, `git pull`, `git stash pop`.

@@ -1,45 +1,39 @@
-"""Collect the facts that are needed to undo the chosen turns in one file. Start at `TurnFile.part`.
+"""Collect the facts that are needed to undo some turns in one file. Start at `TurnFile.part`.
 
-A "turn" is an agent's work on one prompt, and the "chosen" turns are those being undone. The history records who added
-or removed each line (its "owners"), but not in which turn. So the file is "replayed": its recorded changes are applied
-again, with each turn as a separate writer.
+A "turn" is an agent's work on one prompt. Say turn 3 has added `import os` to a.py, and Ben has edited the file since.
+To undo turn 3, `decide.decision` needs the version before the turn, who else has changed the file, and which lines are
+the turn's. This module gathers those facts in a `FilePart`. `part` fills in the file's names, `_with_versions` its
+contents, and `_with_owners` its lines. Each returns early if there is nothing more to learn.
 
-A replay also has three placeholder writers. `UNDO` stands for an earlier undo, and `PUT_ASIDE` for an undo and its
-redo. `LATER` stands for a change that came with other commits, as in a pull, or that has no history entry. ``strip``
-removes the chosen turns from a set of writers.
+The edit history knows which agent wrote a line, but not in which turn. So the file is "replayed": its recorded changes
+are applied again, with each turn as a separate writer. ``turns.strip`` takes the turns being undone out of a set of
+writers, and leaves the others.
 
-A version whose ``mode`` is 0 stands for a missing file. A change whose ``stored`` is None has no history entry.
+A change is a `FileStep`, with the file's versions ``before`` and ``after`` it. Its ``stored`` is its history entry, or
+None if it has none. A `KeptChange` tells the user about a change that stays. As an "obstacle", it stops the whole undo.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
-from itertools import dropwhile, groupby, takewhile
+from itertools import dropwhile
 
 from synapse_git.changes.separability.cuts import Paths
 from synapse_git.changes.turns import file_versions
-from synapse_git.changes.turns.file_versions import MISSING, FileStep, FileVersions, VersionRef, Write
+from synapse_git.changes.turns.file_versions import MISSING, FileStep, FileVersions, VersionRef
 from synapse_git.changes.uncommitted import hidden_content
-from synapse_git.changes.uncommitted.checkout_work import Blob, Work, names_of
+from synapse_git.changes.uncommitted.checkout_work import Work, names_of
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.turn_choice import LATER, PUT_ASIDE, UNDO, ChosenTurns
-from synapse_git.changes.undo.follow.lineages import Lineage
+from synapse_git.changes.undo.follow import replayed_lines
 from synapse_git.changes.undo.follow.turn_writes import TurnWrites
 from synapse_git.changes.undo.follow.uncommitted import Uncommitted
-from synapse_git.changes.undo.model import added_layout
-from synapse_git.changes.undo.model.parts import (
-    CommittedTurns,
-    EarlierVersion,
-    FilePart,
-    Outdated,
-    Timeline,
-    UncommittedTurns,
-)
+from synapse_git.changes.undo.model.lineage import Lineage
+from synapse_git.changes.undo.model.parts import CommittedTurns, EarlierVersion, FilePart, Timeline, UncommittedTurns
 from synapse_git.changes.undo.model.steps import TimeSpan, present_version
-from synapse_git.changes.undo.request import KeptChange, LineRange
-from synapse_git.history.lines import line_matching, line_owners, line_refactorings
-from synapse_git.history.lines.line_owners import Line
+from synapse_git.changes.undo.request import KeptChange
+from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.writers import NOBODY, Writers
 from synapse_git.history.storage.file_owners import Owned
 from synapse_git.history.storage.records import Entry, EntryKind
@@ -49,12 +43,18 @@ _NO_VERSION = "it is a submodule, or the history lacks one of its versions. Use 
 
 
 class TurnFile:
-    """One file that the chosen turns have changed.
+    """One file that the turns being undone have changed.
+
+    Say a turn adds `import os`, and then `os.remove(path)`. Commits make three cases:
+
+    - Nothing was committed. Both lines are undone.
+    - `import os` was committed, and the user runs a plain `undo`. Only the second line is undone (`_keeps_committed`).
+    - `import os` was committed, and the user runs `undo --committed`. Both lines are undone (``may_be_committed``).
 
     Args:
         lineage: the file's changes and renames.
         may_be_committed: HEAD may have some of the turns' changes, and those are to be undone too.
-        is_filtered: Git converts the file with a filter, so it cannot be undone line by line.
+        is_filtered: Git converts the file with a clean filter, so it cannot be undone line by line.
     """
 
     def __init__(
@@ -81,8 +81,7 @@ class TurnFile:
         self._state = work.store.file(work.worktree, self._path)
         self._now = self._present_version()
         self._uncommitted = Uncommitted(work, versions, turns, lineage)
-        # True if HEAD may have some of the turns' changes, and those must stay. `head_has_moved` means that HEAD's
-        # version of this file has changed since the turns first wrote it, as by a commit or a pull.
+        # `head_has_moved` is true if a commit or a pull has changed HEAD's version since the turns' first write.
         self._keeps_committed = self._uncommitted.head_has_moved and not may_be_committed
 
     @property
@@ -94,13 +93,16 @@ class TurnFile:
         return versions
 
     def part(self) -> FilePart:
-        """Return the facts about the chosen turns in this file. Raises: CheckoutError."""
-        # The file's name before the changes, after the undo, and now. '' means that the file does not exist.
-        paths = Paths(self._lineage.path_in_head, self._path_without_turns(), self._path if self._now.mode else "")
+        """Return the facts about the turns in this file. Raises: CheckoutError.
+
+        If there is nothing to undo, the part has no ``changes``.
+        """
+        # The file's name before the changes (`base`), after the undo (`result`), and now. '' means no file.
+        paths = Paths(self._lineage.path_in_head, self._path_without_turns(), self._path if self._now.exists else "")
         part = FilePart(self._path, paths, is_filtered=self._is_filtered)
         if self._is_inherited():
             return replace(part, left=[KeptChange(self._path, "inherited")])
-        # A part without `changes` has nothing to undo. Files that Git ignores are left to `decide.ignored_files`.
+        # Files that Git ignores are left to `decide.ignored_files`.
         if (self._state and self._state.ignored) or self._was_just_undone():
             return part
         part = replace(
@@ -113,21 +115,13 @@ class TurnFile:
         if self._may_be_committed and any(map(self._work.is_hidden, self._lineage.paths)):
             return replace(part, obstacles=[KeptChange(self._path, "failed", detail=_HIDDEN)])
         part = replace(part, later_renamers=self._later_renamers(), lookalikes=self._lookalikes())
-        # Say the turn adds `import os`, commits the file, and then adds `os.remove(path)`. The lineage has both
-        # changes, and `Uncommitted.changes` has only the second.
         changes = self._uncommitted.changes() if self._keeps_committed else self._lineage.changes
         if not changes:
             return part
-        # A closing step at the current version makes `without_gaps` add any unrecorded change since the last entry.
+        # The history may have missed a change, such as a pull. Add a step for each gap between two entries. The empty
+        # step at the end does the same for a gap between the last entry and the current version.
         gapless = self._versions.without_gaps([*changes, FileStep(self._now, self._now)])[:-1]
         return self._with_versions(part, gapless)
-
-    def _may_hold_a_save(self) -> bool:
-        """Return true if the undo may take out content that the user saved while a command of these turns ran."""
-        is_as_in_head = self._state is None
-        if not self._now.mode or (is_as_in_head and not self._may_be_committed):
-            return False
-        return any(_is_guessed(entry) and not _only_discards(entry) for entry in self._chosen_entries)
 
     def _with_versions(self, part: FilePart, changes: Sequence[FileStep]) -> FilePart:
         """Add to ``part`` the version before ``changes``, the writes since, and the replayed lines with owners."""
@@ -138,13 +132,13 @@ class TurnFile:
             if self._may_be_committed:
                 return replace(part, obstacles=[KeptChange(self._path, "failed", detail=_NO_VERSION)])
             return replace(part, obstacles=[KeptChange(self._path, "no_copy")])
-        writes = TurnWrites(self._versions, self._turns, head, self._may_be_committed)
-        # Only the user may have their own corrections undone too. `request.actor` is set if an agent asks.
-        amended = writes.of(first, changes, with_corrections=request.with_corrections and not request.actor)
+        turn_writes = TurnWrites(self._versions, self._turns, head, self._may_be_committed)
+        # Give each change its writer. If the user has corrected the turn's `limit = 30` to `limit = 25`, the user may
+        # ask to count that correction as the turn's. An agent (`request.actor`) may not.
+        amended = turn_writes.of(first, changes, with_corrections=request.with_corrections and not request.actor)
         has_writes = any(write.writer in self._turns.writers for write in amended.writes)
-        # `paths.result` is the file's name after the undo. If it is another name, a rename is still to be undone.
         if not has_writes and part.paths.result == self._path:
-            # The turns' changes were already undone or discarded.
+            # The turns' changes were already undone or discarded, and no rename is left to undo either.
             return part
         span = TimeSpan.before(changes[0].stored.entry) if changes[0].stored else None
         lines = None if self._is_filtered else file_versions.replayed(first, amended.writes)
@@ -152,78 +146,60 @@ class TurnFile:
         part = replace(
             part,
             changes=CommittedTurns(timeline) if self._may_be_committed else UncommittedTurns(timeline),
-            paths=part.paths if first.mode else part.paths._replace(base=""),
+            paths=part.paths if first.exists else part.paths._replace(base=""),
             now=now,
             in_head=self._versions.load(head),
             earlier=EarlierVersion(first, span, owned=self._earlier_owners()),
             lines=lines,
+            # These lines count as the turns', although a commit hook, the user or an undo wrote them.
             taken_along=amended.by_hooks | amended.corrections | self._brought_back(),
-            corrections=self._ranges_of(amended.corrections, lines or ()),
+            corrections=replayed_lines.ranges_of(self._path, amended.corrections, lines or (), self._turns.writers),
         )
         return self._with_owners(part, timeline)
 
     def _with_owners(self, part: FilePart, timeline: Timeline) -> FilePart:
-        """Add to ``part`` who else still has changes in the file, and who owns each line."""
-        # `undone_since` has the agent's other turns that were undone after the chosen turns began, and not restored.
-        strip, undone = self._turns.strip, self._turns.undone_since
+        """Add to ``part`` who else still has changes in the file (``others``), and who added or removed each line."""
+        strip, other_undone_turns = self._turns.strip, self._turns.undone_since
         others = strip(frozenset(write.writer for write in timeline.writes))
         # There are no lines if the file is filtered, or if one of its versions is not text or was not kept.
         if part.lines is None:
             return replace(part, others=others)
-        # Say an earlier turn added lines, a later turn deleted them, and the earlier turn was then undone. That undo
-        # did not change this file, and left no entry here. So apply it to the replayed lines now.
-        lines = file_versions.after_undo(part.lines, undone, line_owners.current(part.lines)) or part.lines
-        # If the other writers are only undos and undone turns, and own no line any more, nobody else has changes here.
-        if others <= {UNDO, PUT_ASIDE, *undone} and not strip(line_owners.owners(lines)):
+        # Turn 1 added `debug()`, turn 2 deleted it, and turn 1 was undone. That undo changed nothing in this file, and
+        # left no entry here. Apply it to the replayed lines now, or the undo of turn 2 would bring `debug()` back.
+        lines = file_versions.after_undo(part.lines, other_undone_turns, line_owners.current(part.lines)) or part.lines
+        # Some writers may have left nothing: an undo (`UNDO`), an undo with its redo (`PUT_ASIDE`), or an undone turn.
+        if others <= {UNDO, PUT_ASIDE, *other_undone_turns} and not strip(line_owners.owners(lines)):
             others = NOBODY
+        # The part gets its lines back at the end. An early return leaves a file that cannot be undone line by line.
         part = replace(part, others=others, lines=None, mode=part.now.mode)
         if self._keeps_committed:
             # The turn added two functions, and one of them was committed. The earlier version lacks both, so it cannot
-            # be restored.
+            # be restored. Only the uncommitted function may count as the turn's.
             part = replace(part, earlier=None)
             uncommitted = self._uncommitted.lines(lines)
             if uncommitted is None:
                 return part
             is_all = self._uncommitted.is_all(lines, uncommitted)
             part, lines = replace(part, left=self._committed_rest(is_all_uncommitted=is_all)), uncommitted
-        elif others and timeline.first.mode and self._work.records_modes:
+        elif others and timeline.first.exists and self._work.records_modes:
             # The turn ran `chmod +x`, and Ben has edited the file since. The mode goes back to the earlier one, unless
             # somebody else has set it too. `records_modes` is false if core.fileMode is off.
-            part = replace(part, mode=_others_mode(timeline.first, timeline.writes, others))
+            part = replace(part, mode=_others_mode(timeline, others))
         if self._lineage.is_replaced:
             # The file was deleted, and `mv b.py a.py` has put another file at its path. Those lines are not this
             # file's.
             return part
-        part = replace(part, is_creation_undone=self._is_creation_undone(others), outdated=self._outdated(timeline))
-        return self._with_lines(part, lines, timeline.writes)
+        outdated = None if self._keeps_committed else replayed_lines.outdated_version(timeline, self._turns)
+        part = replace(part, is_creation_undone=self._is_creation_undone(others), outdated=outdated)
+        return replayed_lines.added_to(part, self._turns, lines, timeline.writes)
 
-    # ---- the lines ----
-
-    def _with_lines(self, part: FilePart, replayed: Sequence[Line], writes: Sequence[Write]) -> FilePart:
-        """Add the lines and their owners to ``part``.
-
-        Layout that a formatter added to the turns' lines counts as theirs.
-        """
-        turns = self._turns
-        remaining, has_undone_lines = _without_undone(replayed, turns.writers)
-        as_written = MISSING
-        for write in takewhile(lambda write: write.writer in turns.writers, writes):
-            as_written = write.result or MISSING
-        lines = added_layout.given_to_turns(remaining, turns.strip, as_written.content or b"")
-        layout = {old.text for old, new in zip(remaining, lines, strict=True) if old != new}
-        part = replace(part, lines=lines, taken_along=part.taken_along | layout)
-        if sharers := added_layout.sharers(lines, turns.strip):
-            part = replace(part, shared=KeptChange(self._path, "shared", turns.names_of(sharers)))
-        if has_undone_lines or any(line_refactorings.replaced(lines)):
-            # It is known why the turns' lines are missing: an undo took them out, or others replaced lines that the
-            # turns had only reformatted. So do not report that they were written again.
-            part = replace(part, lookalikes=None)
-        return part
+    # ---- single facts about the file ----
 
     def _brought_back(self) -> set[bytes]:
-        """Return the lines that the undo of a later commit may have restored.
+        """Return the lines that the file had after the last undo or recovery, if committed changes are undone.
 
-        The history attributes such lines to whoever ran that undo, so they would wrongly count as somebody else's.
+        Say turn 1 writes `limit = 30`, turn 2 makes it `limit = 25`, and both are committed. The undo of turn 2 brings
+        `limit = 30` back. The history credits that line to whoever ran the undo, but it must go with turn 1.
         """
         if not self._choice.request.committed:
             return set()
@@ -234,53 +210,24 @@ class TurnFile:
                 return set(line_matching.split(version.content or b""))
         return set()
 
-    def _outdated(self, timeline: Timeline) -> Outdated | None:
-        """Return the lines from before the chosen turns, if they include changes that were undone since.
-
-        Return None if the file has a later change that was not undone, or if committed changes must stay.
-        """
-        earlier = list(takewhile(lambda write: write.writer not in self._turns.writers, timeline.writes))
-        later = self._turns.strip(frozenset(write.writer for write in timeline.writes[len(earlier) :]))
-        # `write.undoes` has the turns that a write took out, if it is an undo. Say turn 1 adds `import os`, turn 2
-        # edits the file, and turn 1 is undone. The version before turn 2 still has `import os`, which must not come
-        # back.
-        undone = NOBODY.union(*(write.undoes for write in timeline.writes))
-        if self._keeps_committed or not undone or later - undone - {UNDO}:
-            return None
-        lines = file_versions.replayed(timeline.first, earlier)
-        return Outdated(lines, undone) if lines else None
-
-    def _ranges_of(self, texts: Collection[bytes], lines: Sequence[Line]) -> list[LineRange]:
-        """Return the ranges in which the turns have added lines with these ``texts``."""
-        ranges: list[LineRange] = []
-        for number, line in enumerate((line for line in lines if not line.removed_by), 1):
-            if line.text not in texts or not line.added_by & self._turns.writers:
-                continue
-            if ranges and ranges[-1].last == number - 1:
-                ranges[-1] = ranges[-1]._replace(last=number)
-            else:
-                ranges.append(LineRange(self._path, number, number))
-        return ranges
-
     def _earlier_owners(self) -> Owned | None:
-        """Return the owners from before the turns, if this is a filtered file in which several writers had changes.
+        """Return who had uncommitted changes in a filtered file before the turns, if several writers had.
 
-        A filtered file has no line owners from which those writers could be worked out after the undo.
+        Say Ana and Ben had both edited a notebook. A filtered file has no owners by line, so after the undo the history
+        could not work out again that the restored changes are theirs.
         """
-        # An entry's `owners` are the writers who had uncommitted changes in the file before it.
         owners = self._chosen_entries[0].owners
         if self._is_filtered and not self._may_be_committed and len(names_of(owners)) > 1:
             return Owned(None, owners)
         return None
-
-    # ---- the file as a whole ----
 
     def _present_version(self) -> VersionRef:
         if self._lineage.is_replaced:
             # The file was deleted, and what is at its path now is another file. So this one counts as missing.
             return VersionRef(self._path)
         if self._is_filtered and self._state is None:
-            # Git's version lacks what the filter strips. Prefer the history's last copy, if the file still matches it.
+            # Git sees no change, but its version lacks what the filter strips, such as a notebook's outputs. Prefer the
+            # history's last copy, if the file on disk still matches it.
             last = self._lineage.changes[-1].after
             copy = self._versions.load(last)
             if copy and copy.content == hidden_content.read(self._work.tree, self._path):
@@ -301,22 +248,32 @@ class TurnFile:
         return path
 
     def _is_from_git(self) -> bool:
-        """Return true if any version of the file may be read from Git, and not from the history.
+        """Return true if a version may be read from Git. The history keeps no copy of a version that equals HEAD's."""
+        changes = self._lineage.changes
+        return self._may_be_committed or any(change.before.in_git or change.after.in_git for change in changes)
 
-        The history keeps no copy of a version that equals HEAD's.
+    def _may_hold_a_save(self) -> bool:
+        """Return true if the undo may take out content that the user saved while a command of these turns ran.
+
+        Say a.py changes while the turn runs `make`. That counts as the turn's change, but may be the user's save.
         """
-        if self._may_be_committed:
-            return True
-        return any(change.before.in_git or change.after.in_git for change in self._lineage.changes)
+        is_as_in_head = self._state is None
+        if not self._now.exists or (is_as_in_head and not self._may_be_committed):
+            return False
+        return any(_is_guessed(entry) and not _only_discards(entry) for entry in self._chosen_entries)
 
     def _is_creation_undone(self, others: Writers) -> bool:
-        """Return true if the file is new, and earlier undos have taken out the lines with which it was created."""
-        if self._uncommitted.head.mode or UNDO not in others:
+        """Return true if the file is new, and earlier undos have taken out the lines with which it was created.
+
+        Say Ana creates a.py, another agent's turn adds a function, and Ana is undone. The undo of that turn should then
+        delete a.py rather than leave it empty. A file that was created empty, such as `__init__.py`, stays.
+        """
+        if self._uncommitted.head.exists or UNDO not in others:
             return False
         for stored in self._work.store.entries_of(self._work.worktree, self._path):
             # Entries come newest first. Stop at the one that created the file. Before it, the file either was as in
             # HEAD, which has no such file (`is_from_head`), or was recorded as missing.
-            if stored.entry.is_from_head or (stored.entry.before and not stored.entry.before.mode):
+            if stored.entry.is_from_head or (stored.entry.before and not stored.entry.before.exists):
                 return stored.entry.after.size > 0
         return False
 
@@ -339,7 +296,7 @@ class TurnFile:
         last = self._lineage.changes[-1]
         if not (self._may_be_committed and last.stored and self._turns.undone_by(last.stored) >= self._turns.writers):
             return False
-        # `entry.owners` are those who had uncommitted changes in the file before that undo.
+        # If the agent had uncommitted changes before that undo (`entry.owners`), the undo may have taken only those.
         took_uncommitted_lines = any(owner.may_be(self._turns.agent) for owner in last.stored.entry.owners)
         return not took_uncommitted_lines and self._versions.is_same(last.after, self._now)
 
@@ -365,48 +322,21 @@ class TurnFile:
         return None
 
     def _later_renamers(self) -> Writers:
-        """Return who renamed the file again after the chosen turns had renamed it."""
+        """Return who renamed the file again after the turns had renamed it.
+
+        `LATER` stands for the unknown writer of a rename that has no history entry, as from a pull.
+        """
         turns, renamers = self._turns, NOBODY
         for rename in dropwhile(lambda rename: not turns.includes(rename.stored), self._lineage.lasting_renames):
             renamers |= {turns.writer_of(rename.stored) if rename.stored else LATER}
         return turns.strip(renamers)
 
 
-def _without_undone(lines: Sequence[Line], turns: Writers) -> tuple[list[Line], bool]:
-    """Keep a replaced line from coming back, if an earlier undo has already removed its replacement.
-
-    Turn 1 added `limit = 30`, and turn 2 made it `limit = 25`. The undo of turn 1 then took that line out. The undo of
-    turn 2 must not bring `limit = 30` back, so that line is marked as removed by `UNDO`:
-
-    >>> from synapse_git.history.lines.writers import Writer
-    >>> turn, undo = frozenset({Writer(("turn 2",))}), frozenset({UNDO})
-    >>> lines = [Line(b"limit = 30", removed_by=turn), Line(b"limit = 25", added_by=turn, removed_by=undo)]
-    >>> lines, has_undone = _without_undone(lines, turn)
-    >>> lines[0].removed_by == undo, has_undone
-    (True, True)
-
-    Return the lines, and whether there is any such block.
-    """
-    result = []
-    has_undone_lines = False
-    for _, group in groupby(lines, line_owners.is_changed):
-        block = list(group)
-        removers = {line.removed_by for line in block if line.added_by and line.added_by <= turns}
-        is_undone = removers == {frozenset({UNDO})}
-        has_undone_lines |= is_undone
-        for line in block:
-            if is_undone and line.removed_by and line.removed_by <= turns:
-                result.append(line._replace(removed_by=frozenset({UNDO})))
-            else:
-                result.append(line)
-    return result, has_undone_lines
-
-
-def _others_mode(first: Blob, writes: Sequence[Write], others: Writers) -> int:
-    """Return the file mode that one of ``others`` set last, or else the mode of ``first``."""
-    mode = previous = first.mode
-    for write in writes:
-        if write.result and write.result.mode:
+def _others_mode(timeline: Timeline, others: Writers) -> int:
+    """Return the file mode that one of ``others`` set last, or else the mode before the turns."""
+    mode = previous = timeline.first.mode
+    for write in timeline.writes:
+        if write.result and write.result.exists:
             if write.result.mode != previous and write.writer in others:
                 mode = write.result.mode
             previous = write.result.mode
@@ -426,4 +356,4 @@ def _only_discards(entry: Entry) -> bool:
     # (`is_from_head`). If HEAD's version changed too (`rebased`), the file may equal HEAD because new content was
     # committed.
     is_reset = entry.clean and not entry.is_from_head and not entry.rebased
-    return is_reset or not entry.after.mode
+    return is_reset or not entry.after.exists

@@ -1,8 +1,13 @@
 """Prepare a file's recorded changes for a replay: give each its writer, and drop those that cancel out.
 
-A "replay" applies the changes again to learn who wrote each line. In it, each "turn" (an agent's work on one prompt) is
-a separate writer. `LATER` is the writer of whatever came with other commits, as in a pull. `PUT_ASIDE` is the writer of
-an undo and of the recovery that reversed it.
+To undo a "turn" (an agent's work on one prompt), its lines must be told from all others. A "replay" does that by
+applying the file's changes again, each as a `Write` with a writer. Start at `TurnWrites.of`. For example:
+
+    change                               writer in the replay
+    the agent edits the file in turn 3   turn 3
+    a commit hook reformats those lines  turn 3, so that they are undone too
+    a pull changes the file              `LATER`, if committed changes are undone
+    an undo, which is later redone       `PUT_ASIDE`, as is the redo
 
 A change's ``stored`` is its history entry, or None if it only fills a gap between two entries. A write's ``result`` is
 the file after it, or None if that content was not kept.
@@ -77,8 +82,8 @@ class TurnWrites(NamedTuple):
         # If the change is an earlier undo, `undoes` has the turns of this agent that it took out.
         writer, undoes = self.turns.writer_of(stored), self.turns.undone_by(stored)
         if self.may_be_committed and undoes and undoes <= self.turns.writers:
-            # This is an earlier undo of the same turns, which may have taken out only their uncommitted changes. The
-            # lines that it brought back belong to the turns too.
+            # The turn wrote `limit = 30`, committed it, and made it `limit = 25`. A plain undo has since brought back
+            # `limit = 30`. That line must go now too, so the earlier undo counts as one of the turns.
             writer = min(undoes)
         return Write(writer, result, places, undoes, change.moved)
 
@@ -114,9 +119,9 @@ class TurnWrites(NamedTuple):
             committed = self.versions.at_head(following.stored)
         if not (self.may_be_committed and self.versions.is_same(change.after, committed)):
             return False
-        return self._code(change.before) == self._code(change.after)
+        return self._without_layout(change.before) == self._without_layout(change.after)
 
-    def _code(self, version: VersionRef) -> tuple[bytes, tuple[bytes, ...]]:
+    def _without_layout(self, version: VersionRef) -> tuple[bytes, tuple[bytes, ...]]:
         """Return the text of ``version`` without its layout, and its string literals."""
         content = (self.versions.load(version) or file_versions.MISSING).content or b""
         return line_matching.unwrapped(content), line_matching.strings(content)

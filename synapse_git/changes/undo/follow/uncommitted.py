@@ -1,7 +1,12 @@
 """Find out which of the turns' changes to a file are not committed. Without ``--committed``, only those are undone.
 
-"The turns" are those being undone. A turn is an agent's work on one prompt. A "replay" applies a file's recorded
-changes again, and marks each line with the turn or writer that added or removed it.
+"The turns" are those being undone. A turn is an agent's work on one prompt. Say a turn adds two functions to a.py, and
+the user commits one of them. `Uncommitted.changes` says which recorded changes to look at, `lines` finds the function
+that can still be undone, and `left` reports that the other one stays.
+
+The lines come from a "replay", which applies a file's recorded changes again, and marks each line with the turn or
+writer that added or removed it. A change is a `FileStep`, with the file's versions ``before`` and ``after`` it. Its
+``stored`` is its history entry, or None if it has none.
 """
 
 from __future__ import annotations
@@ -16,7 +21,7 @@ from synapse_git.changes.turns import file_versions, undo_reversals
 from synapse_git.changes.turns.file_versions import MISSING, FileStep, FileVersions, VersionRef
 from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.changes.undo.choose.turn_choice import UNDO, ChosenTurns
-from synapse_git.changes.undo.follow.lineages import Lineage
+from synapse_git.changes.undo.model.lineage import Lineage
 from synapse_git.changes.undo.request import KeptChange
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
@@ -47,8 +52,8 @@ class Uncommitted:
             # The file has an uncommitted rename. Such a rename is followed only if HEAD's version has not changed.
             return
         entries = lineage.entries
-        # `rebased` means that HEAD's version changed along with the entry. The entry before it then has the earlier
-        # version.
+        # If one command commits the file and edits it again, its entry is `rebased`: it has HEAD's version after that
+        # commit. The entry before it has the earlier version.
         previous = work.store.entry_before(entries[0]) if entries[0].entry.rebased else None
         self.head_then = versions.at_head(previous or entries[0])
         self.head_has_moved = {self.head_then, *map(versions.at_head, entries)} != {self.head}
@@ -63,14 +68,17 @@ class Uncommitted:
         if self._work.store.file(self._work.worktree, self._path) is None or self._came_back_from_commit:
             return []
         changes = self._lineage.changes
-        # Count the changes since the file last equalled HEAD's version. A time during which the changes were stashed,
-        # or were undone and later redone, does not end the count.
+        # Count the changes since the file last equalled HEAD's version. It also did while the changes were stashed, or
+        # were undone and later redone, but no commit has them then. So the count goes on past those times.
         count = file_versions.since_clean(undo_reversals.with_redos_as_pops(map(_as_entry, reversed(changes))))
         since_clean = changes[len(changes) - count :]
         return list(dropwhile(lambda change: not self._turns.includes(change.stored), since_clean))
 
     def lines(self, replayed: Sequence[Line]) -> list[Line] | None:
-        """Return ``replayed``, with the changes that HEAD now has no longer marked. Return None if that is unknown."""
+        """Return ``replayed`` without the marks of committed changes, or None if it is unknown which those are.
+
+        A line that the turns added, and that HEAD has now, loses its ``added_by``. So the undo leaves it alone.
+        """
         if self._starts_right_after_commit():
             return list(replayed)
         return self._by_full_replay(replayed) or self._by_recorded_owners(replayed)
@@ -84,19 +92,19 @@ class Uncommitted:
 
         ``is_all`` is true if the lines have already shown that none of the changes is committed.
         """
-        if self._lineage.changes[-1].moved == "stash" and self.head_then.mode and not self.head.mode:
-            # While the changes were in the stash, commits renamed the file. A pop has put the lines into the renamed
-            # file.
+        if self._lineage.changes[-1].moved == "stash" and self.head_then.exists and not self.head.exists:
+            # The turn edited a.py, the user stashed that, and a pull renamed a.py to b.py. The pop then put the lines
+            # into b.py, where they are no longer recognised as the turn's.
             return [KeptChange(self._path, "written_again")]
-        for rename in self._lineage.renames:
-            if rename.stays_in_head and self._turns.includes(rename.stored):
-                return [KeptChange(self._path, "committed")]
+        # The turns renamed the file, and the rename is committed.
+        if any(rename.stays_in_head and self._turns.includes(rename.stored) for rename in self._lineage.renames):
+            return [KeptChange(self._path, "committed")]
         if is_all or not self.head_has_moved:
             return []
         first, since = self._chosen_changes[0], self.head_then
         if first.stored and first.stored.entry.was_by_git:
-            # The turns resolved a conflict. That may only have removed lines which HEAD never had, so compare with the
-            # conflicted version.
+            # The turn began at the result of a merge, and may only have deleted the conflict markers. HEAD never had
+            # those lines, so compare with the version that had them.
             since = first.before
         if self.shows_in(self.head, since=since) or self._came_back_from_commit:
             return [KeptChange(self._path, "committed")]
@@ -108,23 +116,25 @@ class Uncommitted:
         If the turns replaced `limit = 30` with `limit = 25`, it is enough that ``version`` has gained `limit = 25`, or
         has lost `limit = 30`.
         """
-        own, is_same = self._chosen_changes, self._versions.is_same
-        if is_same(version, since) or is_same(own[0].before, own[-1].after):
+        changes, is_same = self._chosen_changes, self._versions.is_same
+        before_turns, after_turns = changes[0].before, changes[-1].after
+        if is_same(version, since) or is_same(before_turns, after_turns):
             return False
-        was_stashed = any(change.stored and change.stored.entry.kind is EntryKind.STASH for change in own)
-        if not was_stashed and is_same(version, own[-1].after):
+        was_stashed = any(change.stored and change.stored.entry.kind is EntryKind.STASH for change in changes)
+        if not was_stashed and is_same(version, after_turns):
             return True
-        # For each text, how many copies the turns added (positive) or removed (negative) in total.
+        # For each line, how many copies the turns added (positive) or removed (negative) in total.
         net = Counter[bytes]()
-        for change in own:
+        for change in changes:
             net.update(self._texts(change.after))
             net.subtract(self._texts(change.before))
         if was_stashed and not any(net.values()):
+            # The turns stashed all that they had written, so there is nothing to look for.
             return False
         old, new = self._texts(since), self._texts(version)
         has_additions = bool((new - old) & +net)
         has_removals = bool((old - new) & -net)
-        return has_additions or has_removals or is_same(version, own[-1].after)
+        return has_additions or has_removals or is_same(version, after_turns)
 
     @cached_property
     def _came_back_from_commit(self) -> bool:
@@ -139,13 +149,16 @@ class Uncommitted:
             return False
         added = self._texts(last.after) - self._texts(self._chosen_changes[0].before)
         for stored in self._work.store.entries_from(self._work.worktree, self._path, last.stored.id):
+            # Look only at an undo that came after a commit of the file. Its `status` is empty once it is reversed.
             is_undo_in_effect = stored.entry.kind is EntryKind.UNDO and stored.status
             if not is_undo_in_effect or versions.at_head(stored) == versions.at_head(last.stored):
                 continue
             undo = versions.change(stored)
             before, after, in_head = self._texts(undo.before), self._texts(undo.after), self._texts(self.head)
+            # The turns' lines that the undo brought back and HEAD lacks: `limit = 30`.
             returned = (after - before) & (after - in_head) & added
             if removed_by_undo := before - after:
+                # The undo removed `limit = 25`, which HEAD has gained since the turns began.
                 was_committed = bool(removed_by_undo & (in_head - self._texts(self.head_then)))
             else:
                 # The later turn only deleted lines, so HEAD has no line of it to look for.
@@ -157,16 +170,16 @@ class Uncommitted:
     def _starts_right_after_commit(self) -> bool:
         """Return true if the first change started from HEAD's version, before the history had noticed the commit.
 
-        Then none of the replayed changes is committed. `_by_full_replay` would attribute new blank lines to committed
-        turns.
+        Say a turn runs `git commit -a && black a.py` as one command. All that the formatter changed is uncommitted.
+        `_by_full_replay` would give its new blank lines to the turns that were just committed.
         """
         changes = self.changes()
         if not changes or self._lineage.renames:
             return False
         first = changes[0]
-        if first.stored is None or not first.stored.entry.rebased:
-            return False
-        return self._versions.is_same(first.before, self.head)
+        # `rebased` means that HEAD's version changed along with the entry.
+        is_with_commit = first.stored is not None and first.stored.entry.rebased
+        return is_with_commit and self._versions.is_same(first.before, self.head)
 
     def _by_full_replay(self, lines: Sequence[Line]) -> list[Line] | None:
         """Return the lines from a replay that includes the earlier turns, or None if that replay does not fit.
@@ -176,6 +189,7 @@ class Uncommitted:
         """
         if self._lineage.renames or UNDO in line_owners.owners(lines):
             return None
+        # Use that replay only if it ends at the same text, and gives the turns no line that `lines` does not.
         full_replay = self._turns.by_turn.replay(self._path)
         if full_replay is None or line_owners.current(full_replay) != line_owners.current(lines):
             return None
@@ -190,23 +204,24 @@ class Uncommitted:
         recorded = file.owned.lines if file else None
         if recorded is None or len(line_owners.current(recorded)) != len(line_owners.current(lines)):
             return None
-        present = (line for line in recorded if not line.removed_by)
-        removed = {line.text.rstrip() for line in recorded if line.removed_by}
+        recorded_rows = (line for line in recorded if not line.removed_by)
+        recorded_removals = {line.text.rstrip() for line in recorded if line.removed_by}
         result = []
         for _, group in groupby(lines, line_owners.is_changed):
+            # Walk through both lists in step. A line that the record does not mark as added is in HEAD.
             block = []
             additions = committed_additions = 0
             for line in group:
-                is_in_head = not line.removed_by and not next(present).added_by
+                is_in_head = not line.removed_by and not next(recorded_rows).added_by
                 block.append(Line(line.text) if is_in_head else line)
                 if line.added_by and not line.removed_by:
                     additions += 1
                     committed_additions += is_in_head
-            # The turn replaced `limit = 30` with `limit = 25`. If the new line is uncommitted, the removal of the old
-            # line is too. A removal is also uncommitted if the record has it.
-            is_uncommitted = additions and not committed_additions
+            # Drop the committed removals. Say the turn replaced `limit = 30` with `limit = 25`. The removal of the old
+            # line is uncommitted if the new line is, or if the record has that removal.
+            are_additions_uncommitted = additions and not committed_additions
             for line in block:
-                if not line.removed_by or is_uncommitted or line.text.rstrip() in removed:
+                if not line.removed_by or are_additions_uncommitted or line.text.rstrip() in recorded_removals:
                     result.append(line)
         return result
 
@@ -221,6 +236,7 @@ class Uncommitted:
         return own
 
     def _texts(self, version: VersionRef) -> Counter[bytes]:
+        """Count the lines of ``version`` that have a letter or digit."""
         content = (self._versions.load(version) or MISSING).content or b""
         return Counter(filter(line_matching.is_significant, content.splitlines()))
 

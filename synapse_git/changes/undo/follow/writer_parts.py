@@ -1,9 +1,14 @@
 """Collect the facts that are needed to undo all uncommitted changes of one writer, as a `FilePart` per file.
 
-A "writer" is an agent or the user. The history already records who added or removed each line (its "owners"), so the
-changes need not be replayed. The function ``strip`` removes the undone writer from a set of owners. Start at `find`.
+A "writer" is an agent or the user. In the examples, Ben is being undone. Start at `find`, which prepares each of his
+files in one of two ways:
 
-`Owned.whole` has the owners of any change that the lines do not describe, such as a rename or a new mode.
+- If Ben was the last to write the file, it can often go back to its exact earlier version (`_with_earlier`).
+- If Ana has edited it since, only his lines are taken out (`_by_owners`). The history has recorded their "owners".
+
+A `FileWork` is a file that differs from HEAD. Its ``owned.lines`` say who added or removed each line, and
+``owned.whole`` who made any other change, such as a rename or a `chmod`. ``owned.writers`` are all who have something
+to undo in it. ``strip`` takes Ben out of such a set, and leaves the others. A `KeptChange` reports a change that stays.
 
 A part's ``paths`` are the file's names before all changes (``base``), after the undo (``result``), and now. To undo
 `mv a.py b.py`, they are a.py, a.py and b.py. A name is '' if the file does not exist then.
@@ -22,8 +27,8 @@ from synapse_git.changes.turns.file_versions import MISSING, FileVersions
 from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work, matches, names_of
 from synapse_git.changes.uncommitted.separation import OwnerFilter
 from synapse_git.changes.undo.choose.choice import Choice
-from synapse_git.changes.undo.follow import last_writes
-from synapse_git.changes.undo.follow.writer_versions import WriterVersions
+from synapse_git.changes.undo.follow import last_writes, writer_versions
+from synapse_git.changes.undo.follow.earlier_candidates import EarlierCandidates
 from synapse_git.changes.undo.model import hunks
 from synapse_git.changes.undo.model.parts import EarlierVersion, FilePart, WritersChanges
 from synapse_git.changes.undo.model.steps import ONE_PIECE, UndoStep, present_version
@@ -46,7 +51,8 @@ def find(work: Work, versions: FileVersions, choice: Choice) -> list[FilePart]:
     # The new path of each renamed file, by its old path. `file.origin` is set if the file was renamed, and several
     # writers have changed it.
     new_names = {file.origin.file.path: path for path, file in writers_files.items() if file.origin}
-    earlier_versions = WriterVersions(work, versions, choice, files).find(writers_files, new_names)
+    finder = EarlierCandidates(work, versions, choice.strip, files)
+    earlier_versions = writer_versions.find(work, choice, finder, writers_files, new_names)
     for old_name, new_name in list(new_names.items()):
         # A target of None stands for HEAD's version, and `MISSING` for no file.
         if old_name in earlier_versions and earlier_versions[new_name].target not in (None, MISSING):
@@ -55,9 +61,9 @@ def find(work: Work, versions: FileVersions, choice: Choice) -> list[FilePart]:
     parts = []
     for path in sorted({*writers_files, *earlier_versions} - new_names.keys()):
         if path not in files:
-            # The writer has moved or discarded the user's changes, as with `git restore a.py`. The file equals HEAD's
-            # version, and the undo brings those changes back.
-            source = path if present_version(work, path).mode else ""
+            # Ben has moved or discarded the user's changes, as with `git restore a.py`. The file equals HEAD's version,
+            # and the undo brings those changes back.
+            source = path if present_version(work, path).exists else ""
             paths, changes = Paths(source, path, source), WritersChanges(Owned(None))
             parts.append(FilePart(path, paths, changes=changes, earlier=earlier_versions[path]))
             continue
@@ -65,7 +71,7 @@ def find(work: Work, versions: FileVersions, choice: Choice) -> list[FilePart]:
         part = _begin_part(choice, file)
         is_renamed = new_names.get(part.paths.base) == path
         if is_renamed and not choice.strip(file.owned.whole):
-            # The rename is undone, and the others' lines go back to the old name with the file.
+            # Ben ran `mv a.py b.py`, and Ana has edited the file too. It becomes a.py again, and keeps her lines.
             part = replace(part, paths=part.paths._replace(result=part.paths.base))
         if part.paths.result in earlier_versions:
             parts.append(_with_earlier(work, part, file, earlier_versions[part.paths.result], choice.strip))
@@ -77,11 +83,10 @@ def find(work: Work, versions: FileVersions, choice: Choice) -> list[FilePart]:
 def _begin_part(choice: Choice, file: FileWork) -> FilePart:
     """Return a `FilePart` with the facts that do not depend on how the file is undone."""
     staying = choice.strip(file.owned.writers)
-    # The owners that the request names, but whose changes stay all the same.
-    spared = list(filter(choice.request.selects, staying))
     left = []
-    # A change is unconfirmed while its tool call is still open, since that call may not have run. It is `inherited` if
-    # the agent has taken it over, by `adopt` or by resetting an ended session's commit.
+    # Two kinds of Ben's changes stay, and are reported. A change is unconfirmed while its tool call is still open,
+    # since that call may not have run. It is `inherited` if Ben has only taken it over, as by `synapse-git adopt`.
+    spared = list(filter(choice.request.selects, staying))
     if any(map(choice.request.is_unconfirmed, spared)):
         left.append(KeptChange(file.path, "unconfirmed"))
     elif any(owner.inherited for owner in spared):
@@ -104,8 +109,8 @@ def _with_earlier(work: Work, part: FilePart, file: FileWork, earlier: EarlierVe
     left = [*part.left, *_shared_lines(file, strip)]
     owners = earlier.owned.owners if earlier.owned else NOBODY
     if file.is_filtered and strip(owners) != owners:
-        # The earlier version has older changes by the same writer. Those can be undone only after the other writers'
-        # changes.
+        # Ben, Ana and Ben have edited a file that a clean filter keeps from being undone line by line. The earlier
+        # version still has Ben's first edit, which can be undone only after Ana's.
         left.append(KeptChange(file.path, "filtered", names_of(strip(owners)), detail=ONE_PIECE))
     # A target of None stands for HEAD's version. That is read from Git, and so lacks what a clean filter strips.
     # `file.base` is None if HEAD has no such file.
@@ -123,10 +128,11 @@ def _with_earlier(work: Work, part: FilePart, file: FileWork, earlier: EarlierVe
 def _by_owners(work: Work, part: FilePart, file: FileWork, strip: OwnerFilter, *, is_renamed: bool) -> FilePart:
     """Complete ``part`` from the recorded owners, for a file that has no earlier version to go back to."""
     others = strip(file.owned.writers)
-    # None of the file's changes is to be undone.
+    # All of Ben's changes in the file are spared (see `_begin_part`).
     if others == file.owned.writers:
         return part
-    # The file is a second copy of a renamed file.
+    # Two new files both come from the deleted a.py (`origin`), and the other one counts as its rename. Give no lines,
+    # so that the undo of this copy is reported as a conflict.
     if file.origin and not is_renamed:
         return replace(part, changes=WritersChanges(file.owned), others=others)
     if GITLINK in (file.mode, file.base and file.base.mode):
@@ -137,10 +143,11 @@ def _by_owners(work: Work, part: FilePart, file: FileWork, strip: OwnerFilter, *
     # `divisible_lines` is None if the file cannot be undone line by line, as when it is binary or filtered.
     if file.divisible_lines is None:
         return _in_one_piece(part, file, strip)
+    # A "relabel" is a step that writes no content, and only corrects who owns a file's changes.
     relabels = []
     if file.origin and part.paths.result == file.path:
         relabels.append(_relabel_deleted(file.origin.file, strip))
-    # If only the undone writer owns the change to the whole file, as after its `chmod +x`, the earlier mode returns.
+    # If only Ben owns the change to the whole file, as after his `chmod +x`, the earlier mode returns.
     has_set_mode = file.owned.whole and not strip(file.owned.whole)
     return replace(
         part,
@@ -159,8 +166,8 @@ def _in_one_piece(part: FilePart, file: FileWork, strip: OwnerFilter) -> FilePar
     """Complete ``part`` for a file that others have changed too, and that cannot be undone line by line."""
     owners = file.owned.owners
     others = names_of(strip(owners))
-    # If each of the writer's changes may just as well be another agent's, the content stays. Only the writer's name is
-    # removed from the owners.
+    # If each of Ben's changes may just as well be another agent's, the content stays. A "relabel" step then only
+    # removes his name from the owners.
     if all(strip(frozenset({owner})) for owner in owners):
         relabel = UndoStep(file.path, file.state, part.now, owned=Owned(None, strip(owners)))
         return replace(part, relabels=[relabel], left=[*part.left, KeptChange(file.path, "shared", others)])
@@ -168,10 +175,10 @@ def _in_one_piece(part: FilePart, file: FileWork, strip: OwnerFilter) -> FilePar
 
 
 def _relabel_deleted(old: FileWork, strip: OwnerFilter) -> UndoStep:
-    """Return a step that removes the writer from the record of a renamed file's old name.
+    """Return a step that removes Ben from the record of a renamed file's old name.
 
-    Somebody else made the rename, so it stays. But the record must no longer show the lines that the writer had
-    removed.
+    Say Ben deletes `import re` from a.py, and Ana runs `mv a.py b.py`. The rename stays, and the line comes back in
+    b.py. The record of the deleted a.py must then no longer say that Ben removed it.
     """
     removals = []
     # For a deleted file, `removals` says who deleted it, and who had removed which lines of HEAD before that.
@@ -182,7 +189,7 @@ def _relabel_deleted(old: FileWork, strip: OwnerFilter) -> UndoStep:
 
 
 def _shared_lines(file: FileWork, strip: OwnerFilter) -> list[KeptChange]:
-    """Report the lines that stay because they belong to other writers as well as to the undone one."""
+    """Report the lines that stay because they belong to other writers as well as to Ben."""
     sharers = NOBODY
     for line in file.divisible_lines or ():
         if not line.added_by and len(line.removed_by) > 1:
@@ -198,9 +205,8 @@ def _shared_lines(file: FileWork, strip: OwnerFilter) -> list[KeptChange]:
 def _flaws_of_owners(file: FileWork, strip: OwnerFilter) -> Iterator[KeptChange]:
     """Yield the reasons why the recorded owners cannot be relied on to undo this file."""
     rest = hunks.remainder(file.owned.lines or (), strip)
-    # A "touch-up" records that somebody renamed an identifier or reformatted lines. Say the undone writer renamed
-    # `load` to `read` in Ana's line, and Ben then renamed `read` to `fetch`. The writer's uncommitted touch-up is then
-    # still there after the undo, beneath Ben's.
+    # Ben renamed `load` to `read`, also in a line of Ana's, and Cem then renamed `read` to `fetch`. Ana's line records
+    # both "touch-ups", and `line.touch_up` is Cem's. Ben's cannot be taken out from beneath it.
     for line, touch_up in line_owners.touch_ups(rest.lines):
         if line.touch_up and not (touch_up.committed or strip(touch_up.by)):
             detail = "a later rename or reformatting depends on this one"

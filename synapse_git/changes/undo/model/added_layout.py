@@ -4,8 +4,9 @@ Say an agent adds a function, and a formatter puts blank lines around it. Undoin
 prompt) should remove the blank lines too, so `given_to_turns` attributes them to that turn. A line that was only
 indented or wrapped is already attributed to the turn before this module sees it.
 
-The "owners" of a line are those who added or removed it. The function ``strip`` removes the turns being undone from a
-set of owners. A "block" is a run of consecutive changed lines. This module does no I/O.
+A file is a list of `Line`s, which includes removed lines. A line's "owners" are its ``added_by`` and ``removed_by``. A
+line without ``added_by`` is from before the changes, as from HEAD. The function ``strip`` takes the turns being undone
+out of a set of owners, and leaves the others. A "block" is a run of consecutive changed lines. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -65,7 +66,7 @@ def with_new_indentation(lines: Sequence[Line], strip: OwnerFilter) -> list[Line
     """
     if not strip(line_owners.owners(lines)):
         return list(lines)
-    example_lines = _reindented(lines, strip)
+    example_lines = _new_indentations(lines, strip)
     result = []
     for line in lines:
         is_returning = line.removed_by and not line.added_by and not strip(line.removed_by)
@@ -79,7 +80,7 @@ def with_new_indentation(lines: Sequence[Line], strip: OwnerFilter) -> list[Line
     return result
 
 
-def _reindented(lines: Sequence[Line], strip: OwnerFilter) -> dict[bytes, Line]:
+def _new_indentations(lines: Sequence[Line], strip: OwnerFilter) -> dict[bytes, Line]:
     """Map each indentation that others have replaced to a line that has the new indentation.
 
     If `<tab>run()` became `<2 spaces>run()`, the tab maps to that new line. The tab is left out if another line still
@@ -87,9 +88,11 @@ def _reindented(lines: Sequence[Line], strip: OwnerFilter) -> dict[bytes, Line]:
     """
     old = [line for line in lines if not line.added_by and strip(line.removed_by)]
     new = [line for line in lines if strip(line.added_by) and not line.removed_by]
+    # Pair each line with what it has become: an unchanged line with itself, a reindented line with its new form.
     pairs = [(line, line) for line in lines if not line_owners.is_changed(line)]
     for at_old, at_new in equal_pairs([line.text.lstrip() for line in old], [line.text.lstrip() for line in new]):
         pairs.append((old[at_old], new[at_new]))
+    # For each old indentation, the indentations that its lines have now, each with one such line.
     outcomes: dict[bytes, dict[bytes, Line]] = {}
     for before, after in pairs:
         if before.text.strip():
@@ -134,15 +137,18 @@ def _is_only_rewrapped(block: Sequence[Line], written: bytes) -> bool:
     False
     """
     now = b"".join(line_owners.current(block))
-    earlier = b"".join(line.text for line in block if not line.added_by)
-    text = unwrapped(now)
-    has_no_new_text = text in unwrapped(written) and set(strings(now)) <= set(strings(written))
-    kept_by_turns = [line.text for line in block if line.removed_by and line.text in written]
-    has_all_text = all(unwrapped(kept) in text for kept in kept_by_turns)
-    return has_no_new_text and has_all_text and indentation(now) == indentation(earlier)
+    unwrapped_now = unwrapped(now)
+    before_turns = b"".join(line.text for line in block if not line.added_by)
+    # `unwrapped` drops whitespace, commas and parentheses, also within string literals. So compare those separately.
+    has_no_new_text = unwrapped_now in unwrapped(written) and set(strings(now)) <= set(strings(written))
+    # The formatter has replaced `total(a,` and `c)`. Their text must still be there, or else somebody has deleted code.
+    replaced = [line.text for line in block if line.removed_by and line.text in written]
+    has_all_text = all(unwrapped(text) in unwrapped_now for text in replaced)
+    return has_no_new_text and has_all_text and indentation(now) == indentation(before_turns)
 
 
 def _owned_by(line: Line, turns: Writers) -> Line:
+    """Return ``line`` with the turns in place of whoever added or removed it."""
     return Line(line.text, line.added_by and turns, line.removed_by and turns)
 
 
@@ -165,19 +171,22 @@ def _with_blank_lines(block: Sequence[Line], turns: Writers) -> list[Line]:
         # HEAD has a blank line with trailing spaces, and a formatter has replaced it with an empty line. If that line
         # went with the turn, the undo would leave no blank line here at all.
         return list(block)
-    present = [index for index, line in enumerate(block) if not line.removed_by]
+    # The rows are the lines that the file has now. `indexes` has the place of each in the block.
+    indexes = [index for index, line in enumerate(block) if not line.removed_by]
+    rows = [block[index] for index in indexes]
 
-    def is_others_blank(position: int) -> bool:
-        line = block[present[position]]
-        return not line.text.strip() and not line.added_by <= turns
+    def is_others_blank(row: int) -> bool:
+        return not rows[row].text.strip() and not rows[row].added_by <= turns
 
     result = list(block)
-    for is_blank, group in groupby(range(len(present)), is_others_blank):
+    for is_blank, group in groupby(range(len(rows)), is_others_blank):
         run = list(group)
-        neighbours = [block[present[near]] for near in (run[0] - 1, run[-1] + 1) if 0 <= near < len(present)]
+        # Look at the lines above and below a run of blank lines. One must be the turns'. The other may be somebody
+        # else's only if it is an older line in a new layout, such as `x = 1` for `x=1`.
+        neighbours = [rows[row] for row in (run[0] - 1, run[-1] + 1) if 0 <= row < len(rows)]
         others_neighbours = [line for line in neighbours if not line.added_by <= turns]
         is_beside_new_text = any(unwrapped(line.text) not in earlier_texts for line in others_neighbours)
-        if is_blank and others_neighbours != neighbours and not is_beside_new_text:
-            for index in present[run[0] : run[-1] + 1]:
-                result[index] = _owned_by(block[index], turns)
+        if is_blank and len(others_neighbours) < len(neighbours) and not is_beside_new_text:
+            for row in run:
+                result[indexes[row]] = _owned_by(rows[row], turns)
     return result

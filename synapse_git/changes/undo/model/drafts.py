@@ -1,4 +1,8 @@
-"""Hold the decisions for all files of an undo, before they are checked."""
+"""Hold the decisions for all files of an undo, before they are checked.
+
+The `decide` stage builds a `Draft`, and the `check` stage turns it into the plan that is written. To undo an agent's
+`mv a.py b.py`, the draft has a step that deletes b.py and a step that writes a.py.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +43,10 @@ class Draft:
     is_narrowed: bool = False
 
     def without(self, paths: Iterable[str]) -> Draft:
-        """Return a draft that leaves these files unchanged, along with every file linked to them by renames."""
+        """Return a draft that leaves these files unchanged, along with every file linked to them by renames.
+
+        In the example above, leaving out a.py also leaves out b.py. Deleting b.py alone would lose the file.
+        """
         linked = defaultdict[str, list[str]](list)
         for step in self.steps.values():
             if step.moves_to:

@@ -1,10 +1,14 @@
 """Divide the undo of one text file into hunks, and work out the file with only some of them undone.
 
 A file is a list of `Line`s, which includes removed lines. Each has "owners": the writers (agents or the user) who added
-or removed it. The function ``strip`` removes the writers being undone from a set of owners. To undo only some hunks,
-`only_at` renames the writer in all other hunks, so that ``strip`` leaves those alone. This module does no I/O.
+or removed it. The function ``strip`` takes the writers being undone out of a set of owners, and `remainder` returns the
+file without their changes.
 
-A `Place` is a hunk's start and end row, counted from 0, and the number of lines that replace those rows.
+Say Ana has added two functions, and the user wants to undo only the second. `only_at` gives the first function to a
+made-up writer, "spared Ana", whom ``strip`` leaves alone. The undo then runs as usual, and `without` restores her name.
+
+A "row" is a line's position in the current file, counted from 0. A `Place` is a hunk of the undo: (2, 5, 1) replaces
+the rows 2, 3 and 4 with one line. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -23,7 +27,7 @@ from synapse_git.history.lines.line_touch_ups import TouchUp
 from synapse_git.history.lines.writers import NOBODY, Writer, Writers
 from synapse_git.history.storage.records import Place
 
-# A prefix for the writer's name on the changes that stay. They then count as another writer's, so `divide` checks
+# A prefix for the writer's name on the changes that stay. They then count as another writer's, so the undo checks
 # whether they depend on the undone changes.
 _SPARED = "\0spared "
 
@@ -50,7 +54,10 @@ def remainder(lines: Sequence[Line], strip: OwnerFilter) -> separation.Remainder
 
 
 def without(paths: Paths, lines: Sequence[Line], strip: OwnerFilter) -> tuple[Cut, list[Line]]:
-    """Return the file without the changes that ``strip`` removes: as a `Cut` for `divide`, and as lines with owners."""
+    """Return the file without the changes that ``strip`` removes, in two forms.
+
+    The `Cut` is the input of the check for dependencies. The lines have their real owners, none of them "spared".
+    """
     rest = remainder(lines, strip)
     cut = Cut(paths, rest.selection, rest.content, lambda owners: bool(strip(owners)))
     return cut, [_relabelled(line, real_writer) for line in rest.lines]
@@ -61,7 +68,7 @@ def only_at(
 ) -> list[Line]:
     """Return ``lines``, relabelled so that ``strip`` removes only the changes at ``places`` and in the ``added`` rows.
 
-    Rows are those of the current file, counted from 0. Here Ana has added two lines, and only the second is chosen:
+    Here Ana has added two lines, and only the second is chosen:
 
     >>> ana = frozenset({Writer(("ana",))})
     >>> lines = only_at([(1, 2, 0)], [Line(b"one", ana), Line(b"two", ana)], lambda owners: owners - ana)
@@ -76,12 +83,10 @@ def only_at(
         agents = tuple(_SPARED + agent for agent in writer.agents or ("",))
         return replace(writer, agents=agents)
 
-    rows: set[int] = set()
-    for start, end, _ in places:
-        rows.update(range(start, end))
+    hunk_rows = {row for start, end, _ in places for row in range(start, end)}
+    rows = hunk_rows.union(added)
     # A removed line has no row, and counts as being at the row below it. So the row after a hunk is included too.
-    gaps = rows.union(end for _, end, _ in places)
-    rows.update(added)
+    gaps = hunk_rows.union(end for _, end, _ in places)
     result = []
     row = 0
     for line in lines:
@@ -124,6 +129,8 @@ def touched_lines(place: Place, line_count: int) -> tuple[int, int]:
 
 
 def _relabelled(line: Line, relabel: Callable[[Writer], Writer]) -> Line:
+    """Apply ``relabel`` to the line's owners, and to whoever has reformatted it or renamed a name in it (touch-ups)."""
+
     def of_touch_up(touch_up: TouchUp | None) -> TouchUp | None:
         if touch_up is None:
             return None

@@ -1,7 +1,12 @@
 """Hold what is known about one file of an undo, as a `FilePart`.
 
-The "chosen" changes are those to undo. A turn is an agent's work on one prompt. The chosen changes in a file are in one
-of three situations: `WritersChanges`, `UncommittedTurns` or `CommittedTurns`.
+The `follow` stage fills in a `FilePart` for each file, and `decide.decision` reads it. Say Ana has added `import os` to
+a.py, and is being undone. If nobody has written the file since, it goes back to the version in ``earlier``. If Ben has,
+he is in ``others``, and ``lines`` tells her line from his.
+
+The "chosen" changes are those to undo. A "writer" is an agent or the user, and a "turn" is an agent's work on one
+prompt. The chosen changes are in one of three situations: `WritersChanges`, `UncommittedTurns` or `CommittedTurns`. A
+`KeptChange` tells the user about a change that is not undone.
 """
 
 from __future__ import annotations
@@ -26,7 +31,7 @@ class EarlierVersion(NamedTuple):
     Attributes:
         target: the content and mode. None stands for HEAD's version.
         span: when the file had this version.
-        raw: ``target`` is in the form that the worktree has, not in the form that Git stores.
+        raw: ``target`` is in the form that the worktree has, such as with CRLF, not in the form that Git stores.
         owned: who owns the changes in this version, if that is known.
     """
 
@@ -38,6 +43,8 @@ class EarlierVersion(NamedTuple):
 
 class Outdated(NamedTuple):
     """The version of a file before the chosen changes, when it has changes that were undone since.
+
+    Say Ana adds `import os`, Ben edits the file, and Ana is undone. The version before Ben's edit still has her line.
 
     Attributes:
         lines: the lines of that version, with their owners.
@@ -57,7 +64,7 @@ class Timeline(NamedTuple):
     @property
     def creates_file(self) -> bool:
         """True if the file did not exist before the turns."""
-        return not self.first.mode
+        return not self.first.exists
 
 
 class WritersChanges(NamedTuple):
@@ -104,9 +111,11 @@ class FilePart:
     # The writers who renamed the file again after the chosen changes had renamed it.
     later_renamers: Writers = NOBODY
 
+    # The file now, and in HEAD. `in_head` is filled in only for an undo of turns.
     now: Blob = MISSING
     in_head: Blob | None = None
-    # None if the file never had a version that lacks just the chosen changes and the later ones.
+    # The version before the chosen changes. None if no version lacks just those and the later ones, as when half of
+    # the chosen changes are committed.
     earlier: EarlierVersion | None = None
     # Set if the file has no later change, but `earlier` has older changes that were undone since.
     outdated: Outdated | None = None
@@ -132,13 +141,13 @@ class FilePart:
     # Steps that keep a file's content, and only remove the writer from the owners of changes that stay.
     relabels: Sequence[UndoStep] = ()
 
-    # The texts of others' lines that are undone along with the chosen changes.
+    # The texts of others' lines that are undone along with the chosen changes, such as a formatter's blank lines.
     taken_along: frozenset[bytes] = frozenset()
     # The positions of the user's corrections among those lines.
     corrections: Sequence[LineRange] = ()
     # True if a version is read from Git, and so lacks what a clean filter strips.
     is_from_git: bool = False
-    # Some of the changes are only probably the writer's.
+    # True if a change is only probably the writer's, as when the file changed while the agent ran `make`.
     is_guessed: bool = False
     # True if those uncertain changes have left content that the user may have saved. A reset or a deletion leaves none.
     may_hold_a_save: bool = False

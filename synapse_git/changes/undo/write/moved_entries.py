@@ -4,8 +4,9 @@ Say an agent runs `git mv a.py b.py`. Renaming the file back is not enough, beca
 under b.py. The edit history does not record the index. So each entry is compared with the files as they will be after
 the undo.
 
-An entry "fits" a file if it is HEAD's version plus only changes that the file keeps. Start at
-`MovedEntries.corrections`.
+An entry "fits" a file if it is HEAD's version plus only changes that the file keeps. After the undo above, a.py is
+"displaced": the file exists, but has no entry that fits. The entry under b.py fits a.py, so a.py is its "origin". Both
+entries are reset to HEAD: a.py gets its entry back, and b.py loses its entry. Start at `MovedEntries.corrections`.
 
 A path's "trail" has its recorded changes that are undone (``own``). It is a "round trip" if those cancel out, and
 nobody else has changed the path since. A version whose ``mode`` is 0 stands for a missing file.
@@ -48,8 +49,9 @@ class MovedEntries:
         self._targets = targets
         self._trails = trails
         self._head = refs.head(work.tree.git_dir)
+        # `_result(path)` is the file after the undo.
         self._result = cache(self._read_result)
-        self._lines = cache(self._diff_result)
+        self._result_lines = cache(self._diff_result)
         # After `git mv a.py b.py` and a plain `mv b.py a.py`, the undo need not write a.py. But the first move is still
         # staged, so its entry is checked too.
         self._paths = {*targets, *(path for path, trail in trails.items() if trail.is_round_trip)}
@@ -70,6 +72,7 @@ class MovedEntries:
         """
         to_reset = set()
         origins = set()
+        # First find the entries that are in the wrong place, such as the one under b.py.
         for path, entry in self._staged.items():
             # Skip unresolved conflicts, whose mode is 0, and submodules.
             if entry.mode in (0, GITLINK) or self.is_in_place(path):
@@ -79,6 +82,7 @@ class MovedEntries:
                 to_reset.add(path)
             elif path not in self._targets and self._is_undone_version(entry, path):
                 to_reset.add(path)
+        # Then find the files of HEAD that have lost their entry, such as a.py.
         for path in self._displaced:
             if path in self._staged or not self._in_head(path):
                 continue
@@ -105,8 +109,10 @@ class MovedEntries:
 
     def _origins(self, entry: TreeEntry) -> list[str]:
         """Return the restored paths from which this entry may have been moved."""
+        # Usually `git mv a.py b.py` has moved an entry that equals HEAD's a.py.
         if paths := self._displaced_by_head.get(entry):
             return paths
+        # But if Ben had staged a change in a.py before the move, the entry equals nothing in HEAD. Compare contents.
         return [path for path in self._displaced_with_changes if self._fits(entry, path)]
 
     @cached_property
@@ -162,9 +168,9 @@ class MovedEntries:
         content = self._content(entry)
         if not content or not content_kinds.is_text(content):
             return False
-        # The entry does not fit if it has a line that is in neither HEAD nor the result (`unknown`), or lacks a line
-        # that is in both (a `missing` line that is unchanged).
-        for span in separation.align(self._lines(path), line_matching.split(content)):
+        # `align` compares the entry with the lines of HEAD and of the result, in sections. The entry does not fit if it
+        # has a line that is in neither (`unknown`), or lacks one that is in both (`missing`, and not changed).
+        for span in separation.align(self._result_lines(path), line_matching.split(content)):
             if span.unknown or not all(map(line_owners.is_changed, span.missing)):
                 return False
         return True
@@ -184,7 +190,7 @@ class MovedEntries:
         if content is None or len(content) > HISTORY_MAX_FILE_BYTES:
             return Blob(mode, None)
         file = work.file(path)
-        # `state.stored` is set if Git stores this file in another form than the worktree has.
+        # `state.stored` is set if Git converts this file, as it turns CRLF into LF under `core.autocrlf`.
         if file and file.state.stored:
             content = work.tree.as_stored({path: content}).get(path, content)
         return Blob(mode, content)

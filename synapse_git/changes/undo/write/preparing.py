@@ -37,6 +37,8 @@ class FileWrite(NamedTuple):
     """One file that is ready to be written.
 
     Attributes:
+        step: the planned write. Its ``state`` is the history's record of the file, or None if the file equals HEAD's
+            version. Its ``target`` may still be in Git's form, or be None for HEAD's version.
         standing: a snapshot of what is at the path now.
         copy: the history's copy of that file.
         target: the new content, in worktree form.
@@ -94,8 +96,8 @@ def prepare(recorder: Recorder, work: Work, plan: Plan, cause_of: CauseOf) -> Pr
             relabels.append(step)
         else:
             changing.append(step)
-    earlier_copies = {step.path: _before_writer(work, step.path, request, plan.choice.since) for step in changing}
-    writes = _with_copies(work, changing, files, earlier_copies, obstacles)
+    earlier_copies = {step.path: _copy_before_writer(work, step.path, request, plan.choice.since) for step in changing}
+    writes = _backed_up_writes(work, changing, files, earlier_copies, obstacles)
     writes = _without_newly_changed(recorder, writes, cause_of, obstacles)
     return Prepared(writes, relabels, obstacles, files, staged)
 
@@ -142,10 +144,11 @@ def _only_relabels(step: UndoStep, file: FileWork | None) -> bool:
     return file is not None and not step.raw and step.target == Blob(file.mode, file.content)
 
 
-def _before_writer(work: Work, path: str, request: UndoRequest, since: float) -> Copy | None:
+def _copy_before_writer(work: Work, path: str, request: UndoRequest, since: float) -> Copy | None:
     """Return the copy of the file from before the writer's latest unbroken series of changes after ``since``.
 
-    The undo takes the permissions and line endings from this copy. Return None if there is no such copy.
+    The undo takes the permissions and line endings from this copy. If a.txt had CRLF, and the agent rewrote it with LF,
+    it gets CRLF again. Return None if there is no such copy.
     """
     copy = None
     for stored in work.store.entries_of(work.worktree, path):
@@ -157,7 +160,7 @@ def _before_writer(work: Work, path: str, request: UndoRequest, since: float) ->
     return copy if copy and copy.mode else None
 
 
-def _with_copies(
+def _backed_up_writes(
     work: Work,
     steps: Sequence[UndoStep],
     files: Mapping[str, FileWork],
@@ -173,7 +176,7 @@ def _with_copies(
     for step in steps:
         file, target = files.get(step.path), targets[step.path]
         try:
-            standing, copy = _copy(work, step)
+            standing, copy = _back_up(work, step)
         except OSError as error:
             obstacles.append(failed(step, error))
             continue
@@ -187,7 +190,7 @@ def _with_copies(
     return writes
 
 
-def _copy(work: Work, step: UndoStep) -> tuple[PathSnapshot, Copy]:
+def _back_up(work: Work, step: UndoStep) -> tuple[PathSnapshot, Copy]:
     """Back up the file that is at the step's path now. Return its snapshot and its copy. Raises: OSError."""
     full, state = work.tree.full(step.path), step.state
     # If the path reaches another file, through a symlink or by letter case, treat it as having no file.
@@ -195,6 +198,7 @@ def _copy(work: Work, step: UndoStep) -> tuple[PathSnapshot, Copy]:
     # A turn (an agent's work on one prompt) may have left the file equal to HEAD's version. The history keeps no copy
     # of such a file, so describe the copy from the snapshot.
     copy = state.copy if state else Copy(standing.mode, standing.size, standing.blob, time.time())
+    # Refuse if somebody has saved the file since it was recorded. Without a kept copy, there is no content to compare.
     if not work.is_as_recorded(step.path, state) or (is_kept(copy) and copy.blob != standing.blob):
         raise ConcurrentWrite
     if copy.mode and is_kept(copy):
@@ -207,7 +211,7 @@ def _without_newly_changed(
 ) -> list[FileWrite]:
     """Drop the writes to files that were clean when the undo was planned, but have been saved since.
 
-    `_copy` cannot detect such a save, because a clean file has no record to compare with. The dropped writes are
+    `_back_up` cannot detect such a save, because a clean file has no record to compare with. The dropped writes are
     appended to ``obstacles``. If a file is saved after this check, it differs from its snapshot, and `Replacer` notices
     that.
     """

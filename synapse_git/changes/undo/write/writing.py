@@ -1,4 +1,11 @@
-"""Carry out a planned undo: change the index and the files, and record the changes in the edit history."""
+"""Carry out a planned undo: change the index and the files, and record the changes in the edit history.
+
+Start at `carry_out`. Its order matters, because the process may be killed at any point. If the files were written
+before the index, a repeated undo would find nothing in them, and the changes would stay staged.
+
+Each `FileWrite` has the content to write (``target``, whose ``mode`` is 0 for a deletion) and the planned "step" that
+it comes from. The "owners" of a line are the agents or the user who added or removed it.
+"""
 
 from __future__ import annotations
 
@@ -29,6 +36,7 @@ class Written(NamedTuple):
 
     Attributes:
         id: the id of the undo.
+        paths: the files that were written or deleted.
         failures: the files that could not be written.
         unstaged: the staged versions that were backed up, because they had lines that the file did not.
         uncovered: the paths that Git no longer ignores.
@@ -48,6 +56,7 @@ def carry_out(recorder: Recorder, work: Work, plan: Plan, prepared: Prepared, ca
     """
     choice, request = plan.choice, plan.choice.request
     undo_id = os.urandom(4).hex()
+    # Work out the history entries and the new owners now, while the history still describes the files before the undo.
     targets, announced, steps_with_owners = {}, {}, {}
     for write in prepared.writes:
         step, path = write.step, write.step.path
@@ -58,20 +67,28 @@ def carry_out(recorder: Recorder, work: Work, plan: Plan, prepared: Prepared, ca
         )
     # Undoing a change to .gitignore may expose ignored files, so list them before anything is written.
     were_ignored = uncovering.at_risk(work, targets)
+
     unstaging = Unstaging(work, prepared.files, prepared.staged, choice.strip, request)
     # Undoing the resolution of a merge conflict puts the conflict markers back into the file. Leave the resolution
     # staged. Otherwise the next commit would have the markers, or lack one side of the merge.
     steps_to_unstage = [write.step for write in prepared.writes if write.step.path not in plan.with_markers]
     unstaging.begin(steps_to_unstage, targets, plan.trails)
-    failures: list[KeptChange] = []
+
+    # If the process is killed between two writes, the announcement lets the next one record them as an undo, and not as
+    # ordinary edits.
     pending_undos.announce(work.store, work.worktree, [*announced.values()])
+    failures: list[KeptChange] = []
     written = _write(work, prepared.writes, request.kept_directories, failures)
     recorder.record_undo([announced[step.path] for step in written], cause_of)
+
+    # A step has no `state` if its file had no uncommitted changes. But if b.py had some, and goes back to the name a.py
+    # (`moves_to`), then a.py takes them over, and does not count as clean.
     rename_targets = {step.moves_to for step in written if step.state}
+    # The `relabels` are steps that change only a file's owners, and not its content.
     for step in (*written, *prepared.relabels):
-        # A step has no `state` if its file equalled HEAD's version. A rename brings the other path's changes with it.
         was_clean = not step.state and step.path not in rename_targets
         recording.set_owners(work, steps_with_owners.get(step.path, step), request.acting, was_clean=was_clean)
+
     paths = {step.path for step in written}
     unstaging.end(paths)
     unstaging.mark_entries(paths)
@@ -86,7 +103,8 @@ def _write(
     """Write the files, and return the steps that succeeded. Errors are appended to ``failures``."""
     written = []
     with Replacer(work.store.folder) as replacer:
-        # Deletions come first, since a directory may have replaced a file.
+        # Deletions come first: the file `a` can only be restored once `a/b` is gone. `standing` is what should be at
+        # the path. If somebody has saved the file since, the write fails. `model` gives the permissions.
         for step, standing, _, target, model in sorted(writes, key=lambda write: bool(write.target.mode)):
             try:
                 if target.mode:
@@ -97,8 +115,7 @@ def _write(
                 failures.append(failed(step, error))
             else:
                 written.append(step)
-        # Undoing a rename deletes the file under its new name, and writes it under its old name. If only the deletion
-        # has succeeded, put the file back under its new name.
+        # The undo of `mv a.py b.py` deletes b.py and writes a.py. If only the deletion has succeeded, put b.py back.
         paths = {step.path for step in written}
         for write in writes:
             step = write.step
