@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import gc
 import os
+import shutil
 import statistics
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -108,11 +109,13 @@ def process(argv: Sequence[str | Path], env: Mapping[str, str], cwd: Path, *, st
     quiet = [(os.POSIX_SPAWN_OPEN, stream, os.devnull, os.O_RDWR, 0) for stream in (1, 2)]
     quiet.append((os.POSIX_SPAWN_OPEN, 0, str(stdin), os.O_RDONLY, 0))
     words = [str(word) for word in argv]
+    # `posix_spawnp` would search this process's PATH, and so find one program for the boxes of two releases.
+    program = shutil.which(words[0], path=env["PATH"]) or words[0]
 
     def run() -> None:
         # `subprocess` is not used, because its overhead would be added to both sides of every ratio.
         os.chdir(cwd)
-        child = os.posix_spawnp(words[0], words, env, file_actions=quiet)
+        child = os.posix_spawn(program, words, env, file_actions=quiet)
         if status := os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]):
             raise RuntimeError(f"{words} ended with {status} in {cwd}")
 
