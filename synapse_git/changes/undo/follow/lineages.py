@@ -28,7 +28,6 @@ from synapse_git.changes.undo.model.steps import present_version
 from synapse_git.history.lines import same_file
 from synapse_git.history.storage.records import EntryKind
 from synapse_git.history.storage.store import Stored
-from synapse_git.repo import refs
 from synapse_git.repo.committed_renames import CommittedRenames
 from synapse_git.repo.git_objects import TreeEntry
 
@@ -50,12 +49,10 @@ class Lineages:
         self._versions = versions
         self._turns = turns
         self._through_commits = through_commits
-        self._chosen_ids = {stored.id for stored in chosen}
         self._chosen_paths = {stored.path for stored in chosen}
         self._in_other_worktrees = [stored for stored in chosen if stored.worktree != work.worktree]
         self._since_turns = ChangedFiles(work, versions, turns.start)
         self._commits = CommittedRenames(work.tree.root, work.tree.objects)
-        self._head = refs.head(work.tree.git_dir)
         self.pairs = RenamePairs(work, versions, turns, chosen, through_commits=through_commits)
 
     def starting_at(self, first_ids: Mapping[str, int]) -> list[Lineage]:
@@ -135,7 +132,7 @@ class Lineages:
             # file's own names could go round in circles.
             if not new_path or (change.stored is None and new_path in lineage.paths):
                 continue
-            if later_chosen := [later for later in rest if entry_id(later) in self._chosen_ids]:
+            if later_chosen := [later for later in rest if entry_id(later) in self.pairs.chosen_ids]:
                 other_files += self._recorded({later_chosen[0].after.path: entry_id(later_chosen[0])})[:1]
             lineage = self._continued_at(new_path, so_far, last_id)
         return lineage, other_files
@@ -150,14 +147,14 @@ class Lineages:
         if len(rest) == 1 and not rest[0].after.exists and (deletion := rest[0].stored):
             # Only a deletion follows. It may be half of a rename that a pull brought, unless the turns themselves or an
             # undo deleted the file.
-            return deletion.id not in self._chosen_ids and deletion.entry.kind is not EntryKind.UNDO
+            return deletion.id not in self.pairs.chosen_ids and deletion.entry.kind is not EntryKind.UNDO
         next_seen = rest[0].before if rest else present_version(self._work, version.path)
         return not self._versions.is_same(version, next_seen) and not self.pairs.is_similar(version, next_seen)
 
     def _renamed_to(self, version: VersionRef) -> str:
         """Return the current path of a file that vanished after ``version``, or '' if no other path is found."""
         # Ask Git's log about the commits since the turns began. Without a rename, the answer is the same path.
-        path = self._commits.follow(version.path, self._since_turns.base, self._head)
+        path = self._commits.follow(version.path, self._since_turns.base, self.pairs.head)
         is_name_used = present_version(self._work, version.path).exists
         renamed = present_version(self._work, path)
         # If the log says that a.py became b.py, but an a.py exists too, believe it only if b.py is similar.

@@ -52,9 +52,9 @@ class RenamePairs:
         self._versions = versions
         self._turns = turns
         self._chosen = chosen
-        self._chosen_ids = {stored.id for stored in chosen}
+        self.chosen_ids = {stored.id for stored in chosen}
         self._through_commits = through_commits
-        self._head = refs.head(work.tree.git_dir)
+        self.head = refs.head(work.tree.git_dir)
         # The ids of the pairs found so far: {8: 7} in the example.
         self.deletion_by_creation: dict[int, int] = {}
 
@@ -108,7 +108,7 @@ class RenamePairs:
             return is_same_moment and self._is_in_head(arrival.path)
         if _is_creation(arrival.entry):
             # A committed turn may have run `cp a.py b.py` in one tool call, and `rm a.py` in another.
-            return is_same_moment or {arrival.id, deletion.id} <= self._chosen_ids
+            return is_same_moment or {arrival.id, deletion.id} <= self.chosen_ids
         # HEAD had b.py when the entry was made. If the entry changed nothing, b.py came with the commit of the rename.
         # Otherwise `mv a.py b.py` has overwritten an older b.py, which has a history of its own.
         change = self._versions.change(arrival)
@@ -134,12 +134,12 @@ class RenamePairs:
 
     def has_same_head(self, stored: Stored) -> bool:
         """Return true if HEAD's version of the entry's path is still the same. A commit of the file ends that."""
-        in_head = index.file_at(self._work.tree, self._head, stored.path)
+        in_head = index.file_at(self._work.tree, self.head, stored.path)
         # `at_head` is HEAD's version at the time of the entry, as "MODE BLOB". It is '' if HEAD had no such file.
         return (stored.entry.at_head or "").partition(" ")[2] == (in_head.id if in_head else "")
 
     def _is_in_head(self, path: str) -> bool:
-        return index.file_at(self._work.tree, self._head, path) is not None
+        return index.file_at(self._work.tree, self.head, path) is not None
 
     def is_similar(self, old: VersionRef, new: VersionRef) -> bool:
         """Return true if ``new`` has at least half of the lines of ``old``."""
