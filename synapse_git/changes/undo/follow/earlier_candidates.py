@@ -4,6 +4,9 @@ A "writer" is an agent or the user. In the examples, Ben is being undone. Say An
 overwrites the file. Taking out Ben's lines would not bring `check()` back, but restoring the version before his write
 does. That version is a "candidate", because `writer_versions` still has to check it against the other files.
 
+If a file has no candidate, `writer_parts` undoes it by its present owners. Ben's lines are then taken out. A file that
+is Ben's alone goes back to HEAD's version, and a binary file that others have changed too is left as it is.
+
 Start at `EarlierCandidates.before_last_writes`. It works on three kinds of values:
 
 - An `Entry` is the history's record of one change. Its ``before`` is the version that it replaced, or None if that was
@@ -150,17 +153,20 @@ class EarlierCandidates:
             # Ben has nothing to undo in the file.
             return None
         if first.before is None:
+            # Ben started from HEAD's picture. Going back to it is right only if all of the file's changes are his.
             return self.before(file.path, last.entries) if last.are_all and not others else None
         # An entry's `victims` lost uncommitted changes through it. In the example, that is Ana.
         has_overwritten = bool(others) or any(entry.victims for entry in last.entries)
         brings_back_others = has_overwritten and self._strip(first.owners)
         if not brings_back_others and not file.is_filtered:
-            # Nobody else's changes need to come back. Only a file with a Git filter goes back to its copy even then.
+            # Nobody else's changes need to come back, so the file needs no candidate. A notebook whose outputs a Git
+            # filter strips needs one even then: HEAD's version lacks the outputs, and only the history's copy has them.
             return None
         target = steps.load(self._work, first.before)
         if target is None:
             return None
-        # Say who owns the restored changes. For a text file, the recorded line owners are best.
+        # After the undo, `diff` must show the restored picture as Ana's, so `owned` names its owners. If the version is
+        # text, as when Ben has deleted Ana's a.py, the entry may have recorded who owned each line.
         has_lines = not file.is_filtered and bool(target.content) and steps.is_text(target)
         owned = self._recorded_owners(file, first) if has_lines else None
         # Failing those, the history can infer the lines of a single owner. Otherwise the owners get the whole file.
@@ -188,6 +194,7 @@ class EarlierCandidates:
     def _recorded_owners(self, file: FileWork | None, first: Entry) -> Owned | None:
         """Return the line owners of the version that the entry ``first`` replaced, if they are known and current."""
         # If Ana had lines then, and has no changes anywhere now, her lines may have been given to somebody else.
+        # Storing the entry's owners after the undo would give those lines back to her.
         return last_writes.owners_before(self._work, first, file) if first.owners <= self.present_owners else None
 
     def in_head(self, path: str) -> TreeEntry | None:
@@ -197,7 +204,8 @@ class EarlierCandidates:
 def _was_adopted(file: FileWork, first: Entry, candidate: EarlierCandidate, strip: OwnerFilter) -> bool:
     """Return true if changes have passed to another owner since Ben's entry ``first``, as by `synapse-git adopt`.
 
-    The line owners are then right, and the earlier version must not be used.
+    The entries do not record an adoption, so three signs of one are checked. If one shows, the line owners are right,
+    and the earlier version must not be used. The file is then undone by its present owners.
     """
     # Compare names, since one agent's `Writer` values differ in details, such as how the change was attributed.
     owners_then = set(names(first.owners))
@@ -206,6 +214,7 @@ def _was_adopted(file: FileWork, first: Entry, candidate: EarlierCandidate, stri
     # unless Ben brought her lines in: by a move (`moved_in`), or by renaming her file (`origin` is the old file).
     if has_new_owner and not candidate.moved_in and not file.origin:
         return True
+    # The other two signs are lines that the earlier version has, and that taking out Ben's lines would not leave.
     if not candidate.code:
         return False
     only_in_earlier = candidate.code - code_of((undone_by_lines(file, strip) or MISSING).content).keys()
