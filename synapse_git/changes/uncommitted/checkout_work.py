@@ -623,9 +623,9 @@ class Work:
 
     def _with_adjusted_owners(self, path: str, state: FileState) -> FileState:
         """Apply the adjustments that were requested on this object, such as `take_corrections`, to a file's owners."""
-        if self._uncorrected_agents:
+        if is_chosen := self._uncorrected_agents:
             entries = self.store.entries_of(self.worktree, path)
-            ownership = replaced_lines.added_to(state, self._uncorrected_agents, self.store, entries)
+            ownership = replaced_lines.added_to(state, lambda old: is_chosen(self._holder(old)), self.store, entries)
             state = replace(state, ownership=ownership)
         if self._viewpoint and any(map(self._viewpoint.successor, state.ownership.owners)):
             state = replace(state, ownership=state.ownership.relabelled(self._viewpoint.writer))
@@ -638,6 +638,10 @@ class Work:
         if state.ownership.has_corrections_of(self.corrected_agents):
             self.corrected_paths.add(path)
         return replace(state, ownership=ownership)
+
+    def _holder(self, writer: Writer) -> Writer:
+        """Return whose lines ``writer``'s lines are now. After a handoff or a takeover, that is the recipient."""
+        return self._viewpoint.writer(writer) if self._viewpoint else writer
 
     def _with_chosen_writers(self, path: str, state: FileState) -> FileState:
         """Give the file's uncertain changes to the writers that were chosen for it. `TurnWork` overrides this."""

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
+from msgspec.structs import replace
+
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_owners import Line
@@ -37,21 +39,20 @@ def added_to(state: FileState, chosen: Chosen, store: Store, newest_first: Itera
         # Stop at the time when the file began to differ from HEAD.
         if entry.at < state.since:
             break
-        lost: dict[bytes, Writers] = {}
-        for hunk in entry.lost:
-            if any(map(chosen, hunk.owners)) and not chosen(entry.writer):
-                lost.update(dict.fromkeys(hunk.added, hunk.owners))
-        if lost and entry.before:
+        lost = {text: hunk.owners for hunk in entry.lost for text in hunk.added}
+        if lost and entry.before and not chosen(entry.writer):
             before = store.blobs.get(entry.before.blob) or b""
             # `stored` is set if Git stores other content than the disk has. `lines` is then in Git's form.
             if state.stored:
                 before = before.replace(b"\r\n", b"\n")
-            lines = _with_lost(lines, line_matching.split(before), lost)
+            lines = _with_lost(lines, line_matching.split(before), lost, chosen)
     return Ownership.of(owned._replace(lines=lines))
 
 
-def _with_lost(lines: Sequence[Line], before: Sequence[bytes], lost: Mapping[bytes, Writers]) -> list[Line]:
-    """Insert the ``lost`` lines of the earlier version ``before`` above the corrections that replaced them.
+def _with_lost(
+    lines: Sequence[Line], before: Sequence[bytes], lost: Mapping[bytes, Writers], chosen: Chosen
+) -> list[Line]:
+    """Insert the chosen agents' ``lost`` lines of the version ``before`` above the corrections that replaced them.
 
     ``lost`` maps the fingerprint of each such line to its writers.
     """
@@ -66,12 +67,15 @@ def _with_lost(lines: Sequence[Line], before: Sequence[bytes], lost: Mapping[byt
         end = present[hunk.end] if hunk.end < len(present) else len(lines)
         block = list(lines[start:end])
         insert_at = corrections[0] - start
+        # Say Ana has handed her work to Ben since the user's save. Only the marks of the corrections show that.
+        passed_to = {writer.agents: writer.passed_to for index in corrections for writer in lines[index].corrects}
         for text in reversed(hunk.new):
             block_texts = [line.text for line in block]
+            writers = lost.get(fingerprint(text), ())
+            agents = frozenset(replace(old, passed_to=passed_to.get(old.agents, old.passed_to)) for old in writers)
             if text in block_texts[:insert_at]:
                 insert_at = block_texts.index(text)
-            elif fingerprint(text) in lost:
-                agents = lost[fingerprint(text)]
+            elif any(map(chosen, agents)):
                 block.insert(insert_at, Line(text, agents, lines[corrections[0]].added_by, corrects=agents))
         result[start:end] = block
     return result

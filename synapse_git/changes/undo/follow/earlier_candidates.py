@@ -166,7 +166,7 @@ class EarlierCandidates:
         if target is None:
             return None
         # After the undo, `diff` must show the restored picture as Ana's, so `owned` names its owners. If the version is
-        # text, as when Ben has deleted Ana's a.py, the entry may have recorded who owned each line.
+        # text, the entry may have recorded who owned each line.
         has_lines = not file.is_filtered and bool(target.content) and steps.is_text(target)
         owned = self._recorded_owners(file, first) if has_lines else None
         # Failing those, the history can infer the lines of a single owner. Otherwise the owners get the whole file.

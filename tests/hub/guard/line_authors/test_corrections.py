@@ -138,6 +138,50 @@ def test_a_replaced_line_does_not_drop_out_of_the_agents_work(box, agent, value)
     assert box.run("git", "show", "HEAD:new.py").out == written.replace("TODO", value)
 
 
+@pytest.mark.parametrize("is_takeover", [False, True])
+def test_a_replaced_line_passes_to_the_next_agent(box, agent, is_takeover):
+    save(box, NOTE + BASE + CORRECTED["replaced"])
+    taker = SimulatedAgent.started(box)
+    prompt(taker)
+    if is_takeover:
+        taker.run(f"synapse-git adopt {agent.name} --take-over", yes=True)
+    else:
+        prompt(agent)
+        agent.run(f"synapse-git handoff {taker.name}")
+    refused = box.synapse("commit", "-m", "cut", "--of", taker.name)
+    assert refused.code == 1 and "add --no-corrections" in refused.text
+    taker.run("synapse-git commit -m cut --no-corrections")
+    assert committed(box) == BASE + FUNCTION
+
+
+def test_a_replaced_line_from_after_a_handoff_stays_the_givers(box, agent):
+    save(box, NOTE + BASE + CORRECTED["reworded"])
+    taker = SimulatedAgent.started(box)
+    prompt(agent)
+    agent.run(f"synapse-git handoff {taker.name}")
+    prompt(taker)
+    taker.event("Stop")
+    agent.edit("cut.py", "import os\n", "import os\nHOST = 'h'\nTOKEN = 'todo'\n")
+    agent.event("Stop")
+    save(box, (box.cwd / "cut.py").read_text().replace("TOKEN = 'todo'", "credentials = os.environ.get('SERVICE')"))
+    box.done("synapse-git", "alone", "--of", agent.name, "--", "grep", "-q", "TOKEN", "cut.py")
+    prompt(taker)
+    taker.run("synapse-git commit -m cut --no-corrections")
+    assert committed(box) == BASE + FUNCTION
+
+
+def test_a_replaced_line_is_handed_back_with_the_rest(box, agent):
+    taker = SimulatedAgent.started(box)
+    prompt(agent)
+    agent.run(f"synapse-git handoff {taker.name}")
+    save(box, NOTE + BASE + CORRECTED["replaced"])
+    prompt(taker)
+    taker.run(f"synapse-git handoff {agent.name}")
+    assert "nothing to commit" in box.synapse("commit", "-m", "cut", "--of", taker.name).text
+    agent.run("synapse-git commit -m cut --no-corrections")
+    assert committed(box) == BASE + FUNCTION
+
+
 def test_a_users_line_that_the_agent_later_surrounds_is_not_a_correction(box, agent):
     prompt(agent)
     agent.edit("cut.py", NOTE, f"import re\n{NOTE}import sys\n")
