@@ -17,10 +17,12 @@ from synapse_git.base.constants import IN_FLIGHT_SECONDS, LEASE_CACHE_SECONDS
 from synapse_hub.core import refusals
 from synapse_hub.core.commands import RecordEvent, ReleaseClaim
 from synapse_hub.core.events import OwnershipContested
+from synapse_hub.core.work_report import WorkReport
 from synapse_hub.hub_config import HubFile, Namespace
 from synapse_hub.peers.forwarding import RequestOrder
 from synapse_hub.peers.peer_client import Reply
 from synapse_hub.peers.signatures import SignedRequest, Signer
+from synapse_hub.service.team import claim_work
 from tests.hub.team.two_hubs import NAMESPACE, WALL, Pair, Way, pair
 
 
@@ -113,6 +115,21 @@ def test_inv_mh_2_a_replay_after_a_release_covers_nothing(team: Pair) -> None:
         assert (await team.b.claim("t", "src", key="once"))["replayed"] is True
         verdict = (await team.b.commits("src/a.py")).json()
         assert verdict["verdict"] == "refuse" and verdict["conflicts"][0]["owner"] == "a/ana"
+
+    asyncio.run(play())
+
+
+def test_a_holder_hears_of_a_lost_claim_even_if_its_hubs_report_is_refused_first(team: Pair) -> None:
+    async def play() -> None:
+        await team.b.claim("t", "src")
+        await team.b.hears(team.a)
+        [(_, claim)] = team.b.services.leases.own(team.b.rig.clock.at)
+        # End the claim without the member's knowledge, as restoring the owner from a backup would.
+        assert await told(team, asking({"task_id": "t", "agent": "ben", "namespace": NAMESPACE}, "/v2/release")) == ""
+        assert await claim_work.send_report(team.b.services, claim, WorkReport(base="main")) == "NOT_HELD"
+        await team.b.hears(team.a)
+        inbox = await team.b.ask("/v2/messages?agent=ben", {}, "GET")
+        assert "task t (src) is no longer yours" in inbox.text and not cached(team)
 
     asyncio.run(play())
 
