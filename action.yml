@@ -12,7 +12,7 @@ runs:
       id: python
       continue-on-error: true
       with:
-        python-version: "3.13"
+        python-version: "3.15"
         update-environment: false
     - run: |
         "$PYTHON" -I -m venv "$RUNNER_TEMP/synapse-git"

@@ -15,7 +15,7 @@ usage: ./install.sh [--demo | --team | --dev | --test [PYTEST ARGUMENT…] | --u
   --test       the same as --dev, then run the quick tests. --test --all runs the slow ones too
   --uninstall  remove what this script installed; the hub's journal stays
 
-Needs Python 3.11 or newer and Git 2.34 or newer. PYTHON=/path/to/python3 chooses the interpreter.
+Needs Python 3.15 or newer and Git 2.34 or newer. PYTHON=/path/to/python3 chooses the interpreter.
 If you have uv but no such Python, uv fetches one.
 TEXT
 }
@@ -86,7 +86,7 @@ advise() {
         say "Python's venv module is incomplete. Install uv or pipx, or on Debian and Ubuntu: apt install python3-venv"
     elif grep -qi -e 'failed to build' -e 'failed building wheel' "$log" && grep -qi -e gcc -e clang -e rust "$log"; then
         say "A dependency has no wheel for this Python and system. Install a C compiler, or name another Python:"
-        say "    PYTHON=/path/to/python3.13 ./install.sh"
+        say "    PYTHON=/path/to/python3.15 ./install.sh"
     elif grep -qi -e 'no matching distribution' -e 'connect' -e 'resolution' -e 'timed out' -e 'SSL' -e 'proxy' "$log"; then
         say "The package index was not reached. Check the network and HTTPS_PROXY, or name your own index:"
         say "    PIP_INDEX_URL=https://… ./install.sh   (uv: UV_DEFAULT_INDEX=https://…)"
@@ -100,6 +100,11 @@ tidy() {
     rm -f "$log"
     # Remove a half-built environment, which the next run would mistake for a complete one.
     if [ -n "$unfinished" ]; then rm -rf "$unfinished"; fi
+    # Installed hooks need the program, so put the old one back if its replacement has failed.
+    if [ -n "$replaced" ]; then
+        rm -rf "$replaced"
+        mv "$replaced.old" "$replaced"
+    fi
     exit "$status"
 }
 
@@ -110,26 +115,26 @@ use_python() {
     [ -n "$1" ] || return 1
     # Use the real interpreter behind an activated environment or a version manager's shim, since those may go away.
     python=$("$1" -I -c 'import sys
-if sys.version_info >= (3, 11): print(getattr(sys, "_base_executable", "") or sys.executable)' 2>/dev/null) &&
+if sys.version_info >= (3, 15): print(getattr(sys, "_base_executable", "") or sys.executable)' 2>/dev/null) &&
         [ -n "$python" ]
 }
 
 # Runs uv in /, so that it ignores any project or .python-version around the current directory.
-use_python_of_uv() { use_python "$(cd / && uv python find --system '>=3.11' 2>/dev/null </dev/null)"; }
+use_python_of_uv() { use_python "$(cd / && uv python find --system '>=3.15' 2>/dev/null </dev/null)"; }
 
 find_python() {
-    for name in "${PYTHON:-}" python3 python3.15 python3.14 python3.13 python3.12 python3.11 python; do
+    for name in "${PYTHON:-}" python3 python3.15 python; do
         if use_python "$name"; then return 0; fi
     done
     if has uv; then
         if use_python_of_uv; then return 0; fi
-        step "no Python 3.11 or newer was found; uv fetches Python $fetched_python"
+        step "no Python 3.15 or newer was found; uv fetches Python $fetched_python"
         # Without this variable uv would put that Python on the user's PATH as well.
         UV_PYTHON_INSTALL_BIN=0 uv python install "$fetched_python" </dev/null ||
             fail "uv could not fetch Python. Check the network, or name one: PYTHON=/path/to/python3 ./install.sh"
         if use_python_of_uv; then return 0; fi
     fi
-    fail "no Python 3.11 or newer was found. Install one, or uv, or name it: PYTHON=/path/to/python3 ./install.sh"
+    fail "no Python 3.15 or newer was found. Install one, or uv, or name it: PYTHON=/path/to/python3 ./install.sh"
 }
 
 check_git() {
@@ -151,6 +156,26 @@ marked() { cat "$1/.synapse-git" 2>/dev/null || true; }
 
 # Succeeds if the interpreter's pip can install into other environments. That saves five seconds for installing pip there.
 has_pip() { "$python" -I -c 'import pip; assert int(pip.__version__.split(".")[0]) >= 23' 2>/dev/null; }
+
+# set_aside_if_outdated DIR: moves the environment in DIR away if its Python is too old, so that a new one is made there.
+set_aside_if_outdated() {
+    [ "$("$1/bin/python" -I -c 'import sys; print(sys.version_info < (3, 15))' 2>/dev/null)" = True ] || return 0
+    [ -n "$(marked "$1")" ] || [ -e "$1/pipx_metadata.json" ] || return 0
+    step "its Python is older than 3.15, so $1 is made again"
+    rm -rf "$1.old"
+    mv "$1" "$1.old"
+    replaced=$1
+}
+
+# Deletes the environment that was set aside. Call this once the new one is complete.
+finish_replacement() {
+    [ -n "$replaced" ] || return 0
+    # Installed hooks name a script under a folder such as lib/python3.11. Link that name to the new folder.
+    current=$(cd "$replaced/lib" && echo python3.*)
+    for former in "$replaced.old"/lib/python3.*; do ln -s "$current" "$replaced/lib/${former##*/}"; done
+    former=$replaced.old replaced=
+    rm -rf "$former"
+}
 
 # make_environment DIR: creates a virtual environment in DIR, unless a complete and working one is already there.
 make_environment() {
@@ -254,6 +279,7 @@ install_program() {
     step "$doing $environment (with $by)"
     mkdir -p "$bin"
     rm -f "$home.uninstalled" "$environment.uninstalled"
+    set_aside_if_outdated "$environment"
     if [ "$by" = pipx ]; then
         PIPX_BIN_DIR=$bin with_progress pipx install --force --python "$python" "$checkout$extra"
     else
@@ -261,6 +287,7 @@ install_program() {
         make_environment "$environment"
         install_into "$environment" whole "$checkout$extra"
     fi
+    finish_replacement
     quietly "$environment/bin/python" -I -m compileall -q -j 0 "$environment/lib"
     for name in synapse-git git-synapse; do ln -sf "$environment/bin/$name" "$bin/$name"; done
     step "linked synapse-git and git-synapse into $bin"
@@ -412,12 +439,14 @@ make_development_environment() {
 print(hashlib.sha256(open(sys.argv[1], "rb").read() + sys.executable.encode()).hexdigest())' "$checkout/pyproject.toml")
     if [ "$(marked "$environment")" != "$fingerprint" ] || ! "$environment/bin/python" -I -c '' 2>/dev/null; then
         step "making the development environment in $environment"
+        set_aside_if_outdated "$environment"
         make_environment "$environment"
         # pip learnt to read dependency groups late, so they are handed to it as a file.
         "$environment/bin/python" -I -c 'import sys, tomllib
 groups = tomllib.load(open(sys.argv[1], "rb"))["dependency-groups"]
 print(*groups["test"], *groups["lint"], sep="\n")' "$checkout/pyproject.toml" >"$environment/dev.txt"
         install_into "$environment" "$fingerprint" -e "$checkout" -r "$environment/dev.txt"
+        finish_replacement
     fi
 }
 
@@ -453,7 +482,7 @@ case ${XDG_STATE_HOME:-}$(uname) in
 *) state=$HOME/.local/state/synapse-git ;;
 esac
 own=$home/environment
-fetched_python=3.13
+fetched_python=3.15
 bin=$HOME/.local/bin
 # These variables would redirect the installation, or bring in the modules of another interpreter.
 unset PYTHONHOME PYTHONPATH PYTHONUSERBASE PIP_USER PIP_TARGET PIP_PREFIX PIP_ROOT PIP_REQUIRE_VIRTUALENV
@@ -462,6 +491,7 @@ export UV_SYSTEM_CERTS="${UV_SYSTEM_CERTS:-1}" UV_NATIVE_TLS="${UV_NATIVE_TLS:-1
 unset GIT_DIR GIT_WORK_TREE GIT_INDEX_FILE GIT_COMMON_DIR GIT_PREFIX
 
 unfinished=
+replaced=
 extra=
 log=$(mktemp "${TMPDIR:-/tmp}/synapse-git-install.XXXXXX")
 trap tidy EXIT

@@ -10,7 +10,6 @@ from pathlib import Path
 
 import nox
 
-PYTHONS = ["3.11", "3.12", "3.13", "3.14", "3.15"]
 PROJECT = nox.project.load_toml("pyproject.toml")
 DEVELOPMENT = nox.project.dependency_groups(PROJECT, "dev")
 DOCUMENTS = ["tests/test_documents.py"]
@@ -34,8 +33,7 @@ COVERAGE_STARTER = (
 )
 
 nox.options.sessions = ["lint", "tests", "docs", "wheel"]
-nox.options.error_on_missing_interpreters = False
-nox.needs_version = ">=2024.4.15"
+nox.needs_version = ">=2026.12.24"
 
 
 @nox.session
@@ -45,14 +43,7 @@ def tests(session: nox.Session) -> None:
     session.run("python", "-m", "pytest", "-n", "2", "--all", *session.posargs)
 
 
-@nox.session(python=PYTHONS, name="tests-on")
-def tests_on(session: nox.Session) -> None:
-    """The whole suite on each Python that is supported and installed."""
-    _prepare(session)
-    session.run("python", "-m", "pytest", "-n", "2", "--all", *session.posargs)
-
-
-@nox.session(python=PYTHONS[0])
+@nox.session
 def lowest(session: nox.Session) -> None:
     """The suite, or what is named after ``--``, with the lowest versions that pyproject.toml allows."""
     session.install("uv")
@@ -201,7 +192,7 @@ def git_versions(session: nox.Session) -> None:
 
 @nox.session
 def agents(session: nox.Session) -> None:
-    """Our hooks in the real coding agents, led by a fake model. Needs Linux, Node.js 22, tmux and 2 GB of disk."""
+    """Our hooks in the real coding agents, led by a fake model. Needs Linux, Node.js 26, tmux and 2 GB of disk."""
     _prepare(session)
     programs = Path(session.cache_dir).resolve() / "agents"
     session.run("python", "-m", "tests.real_agents", str(programs), "--install", *session.posargs)

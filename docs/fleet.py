@@ -47,7 +47,7 @@ def work(name: str, paths: list[str], prompt: str) -> None:
             # The tasks share Git's index, so they take turns with it.
             commit = 'git add -- "$@" && git commit -qm "$SYNAPSE_TASK" -- "$@"'
             run("synapse-git", "with", "index", "--", "sh", "-c", commit, "sh", *paths)
-        except (subprocess.CalledProcessError, InterruptedError):
+        except subprocess.CalledProcessError, InterruptedError:
             # Set the draft aside, or the next task in these paths would commit it.
             task.check()
             run("synapse-git", "with", "index", "--", "git", "stash", "push", "-u", "-m", name, "--", *paths)

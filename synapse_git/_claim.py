@@ -308,7 +308,7 @@ def _error(answer: str) -> Error:
     try:
         problem = json.loads(answer)
         detail, reason = problem["detail"], problem.get("reason") or ""
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return Error(f"{_find_program()} gave no answer. Upgrade or reinstall it")
     # For these reasons, leave out the program's `fix`, which is advice for the command line.
     if reason in _ERRORS:

@@ -9,16 +9,16 @@ class SynapseGit < Formula
   depends_on "cryptography"
   depends_on "pygit2"
   # Homebrew builds those two for its two newest Pythons only. Check them before each release.
-  depends_on "python@3.14"
+  depends_on "python@3.15"
 
   # The extension module of watchfiles is a dylib whose header has no room for the longer ID that Homebrew would write.
   preserve_rpath
 
   def install
-    system "python3.14", "-m", "venv", "--system-site-packages", libexec
+    system "python3.15", "-m", "venv", "--system-site-packages", libexec
     system libexec/"bin/python", "-m", "pip", "install", buildpath
     # Hooks that earlier releases installed name a file in this directory. Keep a link for each former Python.
-    (libexec/"lib").install_symlink "python3.14" => "python3.13"
+    %w[python3.13 python3.14].each { |former| (libexec/"lib").install_symlink "python3.15" => former }
     # Git hooks remember the interpreter, so it goes by the path that stays the same over upgrades.
     %w[synapse-git git-synapse].each do |name|
       (bin/name).write "#!/bin/sh\nexec '#{opt_libexec}/bin/python' -I -m synapse_git \"$@\"\n"

@@ -21,7 +21,7 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, macos-latest]
-        python: ["3.11", "3.13", "3.15"]
+        python: ["3.15"]
     steps:
       - uses: actions/checkout@v7
         with:
@@ -31,6 +31,9 @@ jobs:
           python-version: ${{ matrix.python }}
           cache: pip
           cache-dependency-path: pyproject.toml
+      - uses: actions/setup-node@v7
+        with:
+          node-version: "26"
       - if: runner.os == 'Linux'
         run: sudo .ci/system-packages
       - run: .ci/run
@@ -43,7 +46,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.13"
+          python-version: "3.15"
           cache: pip
           cache-dependency-path: pyproject.toml
       - run: pip install nox
@@ -61,7 +64,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.13"
+          python-version: "3.15"
       - run: ./install.sh --demo
       - run: ./install.sh
       - run: ./install.sh --uninstall

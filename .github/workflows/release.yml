@@ -18,7 +18,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.13"
+          python-version: "3.15"
       - run: pip install build && python -m build
       - run: pip install "dist/synapse_git-${GITHUB_REF_NAME#v}-py3-none-any.whl" && synapse-git demo
       - uses: actions/upload-artifact@v7

@@ -24,7 +24,7 @@ jobs:
           fetch-depth: 0 # the upgrade tests check out earlier releases
       - uses: actions/setup-python@v7
         with:
-          python-version: ${{ matrix.session == 'lowest' && '3.11' || '3.13' }}
+          python-version: "3.15"
           cache: pip
           cache-dependency-path: pyproject.toml
       - run: sudo .ci/system-packages
@@ -35,9 +35,8 @@ jobs:
         run: sudo apt-get update -qq && sudo apt-get install -y -qq debian-archive-keyring
       - if: matrix.session == 'agents'
         run: sudo apt-get update -qq && sudo apt-get install -y -qq tmux
-      - if: matrix.session == 'agents'
-        uses: actions/setup-node@v7
+      - uses: actions/setup-node@v7
         with:
-          node-version: "22"
+          node-version: "26"
       - run: pip install nox
       - run: nox -s ${{ matrix.session }}

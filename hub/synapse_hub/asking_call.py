@@ -11,15 +11,11 @@ from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, suppress
 from contextvars import ContextVar
 from functools import partial
-from typing import ParamSpec, TypeVar
 
 from synapse_git.agents import process_calls, running_calls
 from synapse_git.agents.running_calls import RunningCall
 from synapse_git.base import context_values
 from synapse_git.base.versioned_files import NewerFile
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 Finder = Callable[[Mapping[str, str], str], RunningCall | None]
 """Finds an agent's tool call. Its arguments are the environment that locates the state directory, and the agent."""
@@ -59,7 +55,7 @@ def using_finder(finder: Finder) -> AbstractContextManager[None]:
     return context_values.using(_finder, finder)
 
 
-def with_current_call(function: Callable[P, T]) -> Callable[P, T]:
+def with_current_call[**P, T](function: Callable[P, T]) -> Callable[P, T]:
     """Wrap ``function`` so that it uses the current finder, even if it runs in another thread."""
     finder = _finder.get()
 

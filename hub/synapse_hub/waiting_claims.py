@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Callable, Collection, Hashable, Iterable
-from typing import Generic, TypeVar
 
 import msgspec
 
@@ -54,10 +53,7 @@ class Waiter(msgspec.Struct, frozen=True):
     tasks: frozenset[TaskKey]
 
 
-T = TypeVar("T", bound=Hashable)
-
-
-class WaitQueue(Generic[T]):
+class WaitQueue[T: Hashable]:
     """The waiting claim requests, in order of arrival. The caller identifies each request by a key of type ``T``."""
 
     def __init__(self) -> None:

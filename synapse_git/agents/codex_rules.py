@@ -35,5 +35,5 @@ def restrict(words: Sequence[str], root: str, env: Mapping[str, str]) -> bool:
         line = [trusted_programs.find("codex", env), "execpolicy", "check", *options, "--", *words]
         printed = subprocess.check_output(line, env=env, cwd="/", stdin=subprocess.DEVNULL, timeout=_TIMEOUT_S)
         return json.loads(printed).get("decision") not in (None, "allow")
-    except (OSError, ValueError, subprocess.SubprocessError):
+    except OSError, ValueError, subprocess.SubprocessError:
         return True

@@ -33,7 +33,7 @@ def is_our_file(root: str, path: str) -> bool:
             try:
                 return _has_only_ours(files.read(f"{root}/{path}", _MAX_FILE_BYTES).decode(), program)
             # A comment in the JSON also ends up here. Only the user can have written it, so the file is not ours.
-            except (OSError, ValueError, RecursionError):
+            except OSError, ValueError, RecursionError:
                 return False
     return False
 

@@ -73,7 +73,7 @@ def _read(state: str) -> list[Unchecked]:
     try:
         entries = [Unchecked(*map(row.get, Unchecked._fields)) for row in FORMAT.read(_path(state))["checkouts"]]
         return [entry for entry in entries if entry.at > time.time() - SHOWN_SECONDS]
-    except (NewerFile, LookupError, TypeError, AttributeError):
+    except NewerFile, LookupError, TypeError, AttributeError:
         return []
 
 

@@ -5,13 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import TypeVar
-
-_Value = TypeVar("_Value")
 
 
 @contextmanager
-def using(variable: ContextVar[_Value], value: _Value) -> Iterator[None]:
+def using[Value](variable: ContextVar[Value], value: Value) -> Iterator[None]:
     """Set ``variable`` to ``value`` during the block, and then restore its earlier value."""
     token = variable.set(value)
     try:

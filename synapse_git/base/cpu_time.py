@@ -19,7 +19,7 @@ def used_s(pid: int) -> float:
 
     try:
         return float(sum(psutil.Process(pid).cpu_times()[:2]))
-    except (psutil.Error, OSError, ValueError):
+    except psutil.Error, OSError, ValueError:
         return 0.0
 
 
@@ -30,7 +30,7 @@ def startup_s() -> float:
 
         try:
             return max(time.time() - psutil.Process().create_time(), 0.0)
-        except (psutil.Error, OSError):
+        except psutil.Error, OSError:
             return time.process_time()
     else:
         return sum(_scheduled_s(os.getpid())) or time.process_time()
@@ -48,6 +48,6 @@ def _scheduled_s(pid: int) -> tuple[float, ...]:
     """Return the seconds that the process has spent on a CPU and waiting for one, or () unless Linux reports them."""
     try:
         running_ns, queued_ns, _ = map(int, files.read(f"/proc/{pid}/schedstat", 256).split())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ()
     return (running_ns / 1e9, queued_ns / 1e9) if running_ns else ()

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from hashlib import _Hash
 
 # CPython's own implementations. They are a few times slower than OpenSSL's, and some builds leave them out.
-_BUILT_IN = {"sha1": "_sha1", "sha256": "_sha2" if sys.version_info >= (3, 12) else "_sha256"}
+_BUILT_IN = {"sha1": "_sha1", "sha256": "_sha2"}
 _MAX_SMALL_BYTES = 512 << 10
 
 

@@ -84,7 +84,7 @@ def rename_if_free(source: str, target: str) -> bool:
         os.link(source, target, follow_symlinks=False)
     except FileExistsError:
         return False
-    except (OSError, NotImplementedError):
+    except OSError, NotImplementedError:
         if os.path.lexists(target):
             return False
         os.rename(source, target)

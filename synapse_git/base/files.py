@@ -49,7 +49,7 @@ def read_or_empty(path: str, most: int = sys.maxsize) -> bytes:
     return read_or_none(path, most) or b""
 
 
-def names_in(directory: AnyStr) -> list[AnyStr]:
+def names_in[AnyStr: (bytes, str)](directory: AnyStr) -> list[AnyStr]:
     """List the entries of ``directory`` in no particular order. Return [] if it is missing or cannot be read."""
     try:
         return os.listdir(directory)

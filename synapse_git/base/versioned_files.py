@@ -86,7 +86,7 @@ def read_object(path: str, max_bytes: int) -> dict[str, Any]:
     """Return the JSON object in the file, or {} if the file is missing or has anything else."""
     try:
         document = json.loads(files.read(path, max_bytes))
-    except (OSError, ValueError, RecursionError):
+    except OSError, ValueError, RecursionError:
         return {}
     return document if isinstance(document, dict) else {}
 

@@ -144,6 +144,6 @@ class _Data(PlainText):
     def is_valid(self) -> bool:
         try:
             self._load(self.content.decode())
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return False
         return True

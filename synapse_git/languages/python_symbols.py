@@ -212,7 +212,7 @@ def _text(node: ast.AST) -> str:
     """Return the code of ``node``, or '' if it is nested too deeply or has a literal that `ast` cannot write."""
     try:
         return ast.unparse(node)
-    except (RecursionError, ValueError):
+    except RecursionError, ValueError:
         return ""
 
 

@@ -18,7 +18,6 @@ _BLOCK = re.compile(
     r"(statement_)?block|(for|for_in|enhanced_for)_statement|for_expression|catch_clause|match_arm|"
     r"class_body|declaration_list"
 )
-_PYTHON_SCOPE = re.compile(r"(function|class)_definition|lambda|.*_comprehension|generator_expression")
 
 
 def around(name: Node) -> Scopes:
@@ -31,18 +30,6 @@ def around(name: Node) -> Scopes:
         if not _is_name_of(name, scope) or scope.type == "function_expression":
             scopes.append(scope.start_point)
         scope = scope.enclosing(_is_scope)
-    return tuple(reversed(scopes))
-
-
-def in_python(name: Node) -> Scopes:
-    """Return the scopes around a name in Python, outermost first. A method does not see the body of its class."""
-    scopes: list[tuple[int, int]] = []
-    scope = name.enclosing(_is_python_scope)
-    while scope:
-        is_hidden = scope.type == "class_definition" and bool(scopes)
-        if not is_hidden and not _is_name_of(name, scope):
-            scopes.append(scope.start_point)
-        scope = scope.enclosing(_is_python_scope)
     return tuple(reversed(scopes))
 
 
@@ -67,7 +54,3 @@ def _is_function(node: Node) -> bool:
 
 def _is_scope(node: Node) -> bool:
     return _is_function(node) or bool(_BLOCK.fullmatch(node.type))
-
-
-def _is_python_scope(node: Node) -> bool:
-    return bool(_PYTHON_SCOPE.fullmatch(node.type))

@@ -12,15 +12,12 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import takewhile
-from typing import TypeVar
 
 from synapse_git.base import content_kinds
 from synapse_git.history.lines import line_matching
 from synapse_git.merging import changelog_sections, hunks
 from synapse_git.merging.changelog_sections import BULLET, LogSection
 from synapse_git.merging.hunks import Hunk
-
-_Text = TypeVar("_Text", bytes, list[bytes])
 
 
 class _Conflict(Exception):
@@ -81,7 +78,7 @@ def _count_lines(section: LogSection) -> Counter[bytes]:
     return Counter(filter(None, map(bytes.strip, section.lines())))
 
 
-def _merge_layout(base: _Text, ours: _Text, theirs: _Text) -> _Text:
+def _merge_layout[Text: (bytes, list[bytes])](base: Text, ours: Text, theirs: Text) -> Text:
     """Merge a piece of layout, such as blank lines: take the side that has changed it, or ours if both have."""
     return theirs if ours == base else ours
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from synapse_git.merging import merged_branches
 from synapse_git.repo import ancestry, commit_lists, commit_logs, git, ref_lists, uncommitted
@@ -25,7 +25,7 @@ ALL_REFS = ("--exclude=refs/stash", "--all")
 _MAX_COMMITS = 1000
 
 # For each path, as Git quotes it: the lines that a patch adds and removes, each with its leading + or -.
-_Changes: TypeAlias = dict[str, set[str]]
+type _Changes = dict[str, set[str]]
 
 
 class Remains(NamedTuple):

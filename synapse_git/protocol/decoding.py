@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TypeVar
-
 import msgspec
 
 from synapse_git.base.constants import RESTART_HUB
 from synapse_git.base.errors import HubUnreachable
 
-T = TypeVar("T")
 
-
-def decode(document: object, kind: type[T]) -> T:
+def decode[T](document: object, kind: type[T]) -> T:
     """Validate ``document`` and convert it to the type ``kind``.
 
     Unknown keys, which a later release may add, are ignored. Raises: HubUnreachable.

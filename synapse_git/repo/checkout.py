@@ -50,7 +50,7 @@ def read_projects(state: str) -> list[Project]:
     """
     try:
         lines = files.read(hub_process.namespaces_file(state), 1 << 20).decode().split("\n")
-    except (OSError, UnicodeDecodeError):
+    except OSError, UnicodeDecodeError:
         return []
     rows = [line.split("\t") for line in lines]
     return [Project(row[0], row[1], row[2], tuple(row[3:])) for row in rows if len(row) > 2]

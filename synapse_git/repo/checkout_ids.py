@@ -17,12 +17,10 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from synapse_git.base import files, hub_process, texts
 from synapse_git.base.errors import AnotherHub, CheckoutError
-
-T = TypeVar("T")
 
 FOLDER = "synapse"
 HUB = "hub"
@@ -51,7 +49,7 @@ def keep(git_dir: str, name: str, text: bytes) -> None:
         _write(path, text)
 
 
-def recall(git_dir: str, name: str, parsed: Callable[[bytes], T | None], lost: str) -> T | None:
+def recall[T](git_dir: str, name: str, parsed: Callable[[bytes], T | None], lost: str) -> T | None:
     """Read the record ``name``, and return it as ``parsed`` parses it. Return None if there is no such record.
 
     Unlike `repair`, this does not restore a lost copy, because Git may be in the middle of removing the worktree.
@@ -77,7 +75,7 @@ def drop(git_dir: str, name: str) -> None:
     for path in copies(git_dir, name):
         try:
             os.unlink(path)
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             continue
         except OSError as error:
             raise CheckoutError(f"cannot remove {path}: {error.strerror}. Make the git dir writable") from error
@@ -87,7 +85,7 @@ def _read(path: str) -> bytes | None:
     """Return the file's content, None if it is missing, or b'' if it exists but cannot be read."""
     try:
         return files.read(path, _MOST_BYTES)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     except OSError:
         return b""
@@ -266,7 +264,7 @@ def bind(env: Mapping[str, str], common_dir: str, hub_id: str) -> None:
         drop(common_dir, LATER_HUBS)
 
 
-def thinned(sides: list[T], state_of: Callable[[T], str]) -> list[T]:
+def thinned[T](sides: list[T], state_of: Callable[[T], str]) -> list[T]:
     """Drop one entry from ``sides`` if the list is too long. It grows whenever a container is rebuilt.
 
     The oldest entry of the most frequent state directory is dropped, so that the host's entry stays. The first and the

@@ -17,7 +17,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import partial
-from typing import IO, NamedTuple, TypeAlias
+from typing import IO, NamedTuple
 
 from synapse_git.base import context_values, layout, trusted_programs
 from synapse_git.base.constants import GIT_TIMEOUT_SECONDS
@@ -56,7 +56,7 @@ class Access(NamedTuple):
 
 
 # A plain string is a directory in the repository.
-Repository: TypeAlias = str | Access
+type Repository = str | Access
 
 
 @contextmanager

@@ -116,7 +116,7 @@ class Spelling:
             if directory not in self._listings or self._listings[directory][0] != changed_at:
                 self._listings[directory] = changed_at, self._by_folded(map(repo_paths.from_bytes, os.listdir(full)))
                 self._committed.pop(directory, None)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return {}
         return self._listings[directory][1]
 

@@ -34,7 +34,7 @@ def has(env: Mapping[str, str], common_dir: str) -> bool:
     try:
         path, status = os.path.realpath(common_dir), os.stat(common_dir)
         record = _RECORD.read(f"{_folder(env)}/{checkout_ids.lookup(path, 'repository')}-{status.st_ino}.json")
-    except (CheckoutError, OSError):
+    except CheckoutError, OSError:
         return False
     # An inode is unique only on its device. But a reboot may renumber the devices, so the same path is enough too.
     return record.get("device") == status.st_dev or record.get("path") == path

@@ -29,7 +29,7 @@ class Marks(NamedTuple):
         """Return the marks. A damaged file or a newer format counts as empty, so that nothing is hidden by mistake."""
         try:
             return {str(subject): float(at) for subject, at in FORMAT.read(self.path(env))["marks"].items()}
-        except (NewerFile, AttributeError, LookupError, TypeError, ValueError):
+        except NewerFile, AttributeError, LookupError, TypeError, ValueError:
             return {}
 
     def add(self, env: Mapping[str, str], new: Mapping[str, float]) -> None:

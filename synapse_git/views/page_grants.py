@@ -58,7 +58,7 @@ def take(env: Mapping[str, str], token: str) -> Grant | None:
     try:
         fields = FORMAT.read(path)
         FORMAT.remove(path)
-    except (NewerFile, OSError):
+    except NewerFile, OSError:
         return None
     match fields:
         case {"secret": str(secret), "repository": str(repository)} if secret and repository:

@@ -6,14 +6,11 @@ import contextvars
 import queue
 import threading
 from collections.abc import Callable, Collection
-from typing import TypeVar
-
-T = TypeVar("T")
 
 _PATIENCE_S = 2.0
 
 
-def read_each(roots: Collection[str], read: Callable[[str], T]) -> dict[str, T]:
+def read_each[T](roots: Collection[str], read: Callable[[str], T]) -> dict[str, T]:
     """Call ``read`` for each root in its own thread, and return the results by root.
 
     Wait for the first result without a limit. After that, give up on the remaining roots once no result has arrived for

@@ -130,6 +130,37 @@ def test_install_upgrade_and_uninstall(newcomer: Box, dependencies: str) -> None
     assert "nothing is installed" in again and "looked up" not in again
 
 
+def _make_outdated(environment: Path) -> None:
+    """Make an installed environment look as if it had been made with Python 3.11."""
+    [library] = (environment / "lib").iterdir()
+    library.rename(environment / "lib/python3.11")
+    python = environment / "bin/python"
+    python.unlink()
+    # The real interpreter's answer to the script's question whether it is too old.
+    python.write_text("#!/bin/sh\necho True\n")
+    python.chmod(0o755)
+
+
+def test_an_environment_with_an_older_python_is_replaced_and_its_hooks_keep_working(newcomer: Box) -> None:
+    offline_uv = _OFFLINE_UV.format(dependencies=sysconfig.get_path("purelib"))
+    _stub(newcomer, "uv", offline_uv)
+    newcomer.done("./install.sh", timeout_s=300)
+    program, _ = _links(newcomer)
+    environment = program.resolve().parents[1]
+    newcomer.done(program, "hub", "stop")
+    _make_outdated(environment)
+    named_by_hooks = environment / "lib/python3.11/site-packages/synapse_hooks/start_hub.py"
+
+    _stub(newcomer, "uv", f'[ "$1" = venv ] || exit 1\n{offline_uv}')
+    assert newcomer.run("./install.sh").code == 1
+    assert named_by_hooks.exists() and newcomer.done(environment / "bin/python") == "True\n"
+
+    _stub(newcomer, "uv", offline_uv)
+    assert "older than 3.15" in newcomer.done("./install.sh", timeout_s=300)
+    assert named_by_hooks.exists() and not environment.with_suffix(".old").exists()
+    assert "synapse-git" in newcomer.done(program, "--version")
+
+
 def test_a_foreign_program_with_our_name_is_left_alone(newcomer: Box) -> None:
     """The script neither overwrites nor removes a file that it did not create."""
     program, _ = _links(newcomer)
@@ -231,7 +262,7 @@ def test_ctrl_c_removes_the_incomplete_environment(newcomer: Box) -> None:
     [
         ("git", "echo git version 2.33.8", "Git 2.33 is too old"),
         ("git", "exit 127", "git is not on PATH"),
-        ("python3", "exit 1", "no Python 3.11 or newer"),
+        ("python3", "exit 1", "no Python 3.15 or newer"),
     ],
 )
 def test_a_missing_or_old_git_or_python_is_reported(newcomer: Box, name: str, script: str, message: str) -> None:

@@ -147,7 +147,7 @@ class Client:
             line = self._line = self._line or self._connected()
             called = time.monotonic()
             answer = self._exchange(line, verb, body, key)
-        except (OSError, HubUnreachable):
+        except OSError, HubUnreachable:
             self.close()
         return Call(verb, body, key, called, time.monotonic(), answer)
 

@@ -54,7 +54,7 @@ class Copies:
         what = harm(self.scratch, chance)
         try:
             state = opened(self.scratch)
-        except (JournalBroken, StoreError, OSError):
+        except JournalBroken, StoreError, OSError:
             return ""
         return "" if state == self.state else f"{what} in {source.name} went unnoticed: {told(state)}"
 

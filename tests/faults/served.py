@@ -73,7 +73,7 @@ class Served:
                 with self.line(2.0) as line:
                     if line.ask("GET", "/v2/health").status == 200:
                         return
-            except (OSError, HubUnreachable):
+            except OSError, HubUnreachable:
                 pass
             if time.monotonic() > deadline or self._process.poll() is not None:
                 raise RuntimeError((self.state / "test.log").read_text()[-2000:])

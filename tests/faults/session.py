@@ -76,7 +76,7 @@ def _run(directory: str) -> int:
     """Send SCRIPT and print the answers. Return 3 if the hub cannot start, in which case nothing can have been lost."""
     try:
         hub = _start(directory)
-    except (StoreError, JournalBroken, OSError):
+    except StoreError, JournalBroken, OSError:
         return 3
     for number in range(len(SCRIPT)):
         outcome = hub.transact(_keyed(number)).outcome

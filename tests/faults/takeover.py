@@ -76,7 +76,7 @@ class Owners:
                     with hub.line(_PATIENCE_S) as line:
                         if ask(line, "/v2/health").get("granting"):
                             return number
-                except (OSError, HubUnreachable):
+                except OSError, HubUnreachable:
                     pass
             time.sleep(0.02)
         raise AssertionError("no hub leads")

@@ -229,7 +229,7 @@ def test_twenty_kills_under_load_lose_nothing_and_reuse_no_epoch(box: Box) -> No
             task = f"{name}-{number % 20}"
             try:
                 answer = claim(box, task, agent=name)
-            except (SynapseError, OSError):
+            except SynapseError, OSError:
                 continue
             if answer["http"] == 200:
                 acknowledged[f"{task} {answer['epoch']}"] = answer

@@ -27,7 +27,7 @@ def main() -> int:
     try:
         with programs.installed(given.release) as directory:
             _play_all(given, directory, outcomes)
-    except (KeyboardInterrupt, EOFError):  # the signal may have reached only a day's process
+    except KeyboardInterrupt, EOFError:  # the signal may have reached only a day's process
         print(report.summary(outcomes))
         return _INTERRUPTED
     print(report.summary(outcomes))

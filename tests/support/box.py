@@ -263,7 +263,7 @@ def _ends(pid: int, timeout_s: float) -> bool:
     """Return true if the process ends within the timeout. It is not reaped."""
     try:
         process = os.pidfd_open(pid)
-    except (AttributeError, OSError):  # macOS, or Linux before 5.3
+    except AttributeError, OSError:  # macOS, or Linux before 5.3
         deadline = time.monotonic() + timeout_s
         while _alive(pid) and time.monotonic() < deadline:
             time.sleep(0.01)

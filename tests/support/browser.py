@@ -152,6 +152,6 @@ def _port(folder: Path) -> int:
     while True:
         try:
             return int((folder / "DevToolsActivePort").read_text().split()[0])
-        except (OSError, IndexError):
+        except OSError, IndexError:
             assert time.monotonic() < end, "the browser does not start"
             time.sleep(0.05)

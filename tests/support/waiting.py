@@ -2,16 +2,14 @@
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 from tests.support.box import Box
 
-T = TypeVar("T")
 _FIRST_PAUSE_S = 0.001
 _USUAL_PAUSE_S = 0.05
 
 
-def until(condition: Callable[[], T], timeout_s: float = 30.0) -> T:
+def until[T](condition: Callable[[], T], timeout_s: float = 30.0) -> T:
     """Poll ``condition``, and return its first true value.
 
     Fails only once an attempt that began after the timeout is false too.

@@ -12,7 +12,7 @@ x-hub: &hub
   build:
     context: ../../..
     dockerfile_inline: |
-      FROM python:3.12-slim
+      FROM python:3.15-slim
       RUN apt-get update && apt-get install -y --no-install-recommends git && useradd -m synapse
       COPY . /source
       RUN pip install --no-cache-dir '/source[team]'

@@ -124,7 +124,7 @@ class _SettingsFiles:
             if not self._program.lenient_settings and _unsupported_syntax(self._program, text):
                 return None
             return json_hooks.read(text)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return None
 
 

@@ -44,7 +44,7 @@ def _version(executable: str, search_path: str, home: str) -> tuple[int, ...] | 
             timeout=_TIMEOUT_S,
             check=False,
         ).stdout
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return None
     found = _VERSION.search(printed)
     return tuple(map(int, found.groups())) if found else None

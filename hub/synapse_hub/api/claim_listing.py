@@ -105,7 +105,7 @@ def cursor(text: str | None) -> TaskKey:
         return ("", "")
     try:
         return msgspec.json.decode(base64.urlsafe_b64decode(text.encode()), type=TaskKey)
-    except (ValueError, msgspec.MsgspecError):
+    except ValueError, msgspec.MsgspecError:
         raise Rejected(
             "INVALID_REQUEST", "after is not a cursor of this listing", "Give back 'next' as it came"
         ) from None

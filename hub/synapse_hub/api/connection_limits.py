@@ -109,7 +109,7 @@ class BoundedProtocol(HttpToolsProtocol):
         self._cancel_deadline()
         super().connection_lost(exc)
 
-    def data_received(self, data: bytes) -> None:
+    def data_received(self, data: bytes | memoryview) -> None:
         """Pass ``data`` to the parser, unless it makes the request's headers too large."""
         if not self._in_message:
             self._in_message, self._headers_done, self._header_bytes = True, False, 0
@@ -119,7 +119,7 @@ class BoundedProtocol(HttpToolsProtocol):
             # if it lacks the blank line that ends the headers.
             self._header_bytes += len(data) if len(data) < constants.MAX_HEADER_BYTES else 0
             if self._header_bytes > constants.MAX_HEADER_BYTES or (
-                len(data) > constants.MAX_HEADER_BYTES and b"\r\n\r\n" not in data
+                len(data) > constants.MAX_HEADER_BYTES and b"\r\n\r\n" not in bytes(data)
             ):
                 self._abort()
                 return

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import hashlib
 from collections.abc import Coroutine
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import unquote
 
 from starlette.requests import ClientDisconnect, HTTPConnection, Request
@@ -25,9 +25,6 @@ from synapse_hub.service.fields import checked
 from synapse_hub.service.json_bodies import parse
 from synapse_hub.service.services import Services
 
-T = TypeVar("T")
-B = TypeVar("B", bound=Body)
-C = TypeVar("C", bound=Command)
 # The commands that `keyed` can wrap with an idempotency key, so that a retry is applied only once.
 Once = TaskCommand | RecordEvent
 
@@ -44,7 +41,7 @@ _LONGEST_KEY = 255
 # ---- bodies ----
 
 
-async def read_command(services: Services, request: Request, kind: type[C]) -> C:
+async def read_command[C: Command](services: Services, request: Request, kind: type[C]) -> C:
     """Read the body as a command, and fill in who sent it. Raises: Rejected, InvalidScope."""
     command = await _decoded(request, kind)
     fields: dict[str, Any] = {}
@@ -60,12 +57,12 @@ async def read_command(services: Services, request: Request, kind: type[C]) -> C
     return checked(command, **fields)
 
 
-async def read(request: Request, kind: type[B]) -> B:
+async def read[B: Body](request: Request, kind: type[B]) -> B:
     """Read and validate the body as ``kind``. Raises: Rejected, InvalidScope."""
     return checked(await _decoded(request, kind))
 
 
-async def _decoded(request: Request, kind: type[B]) -> B:
+async def _decoded[B: Body](request: Request, kind: type[B]) -> B:
     if (header(request, b"content-type") or "").partition(";")[0].strip().lower() != "application/json":
         raise Rejected("INVALID_REQUEST", "the body must be application/json", "Send Content-Type: application/json")
     raw = request.scope[RAW] = await read_capped(request)
@@ -263,7 +260,7 @@ def require_peer(request: Request) -> str:
     return peer(request)
 
 
-async def while_connected(request: Request, asked: Coroutine[Any, Any, T]) -> T:
+async def while_connected[T](request: Request, asked: Coroutine[Any, Any, T]) -> T:
     """Await ``asked``, and cancel it if the client disconnects. Raises: ClientDisconnect."""
     gone = asyncio.create_task(disconnected(request))
     task = asyncio.create_task(asked)

@@ -50,7 +50,7 @@ def verified_key(key: str, signature: str, statement: bytes) -> str:
     try:
         raw = base64.b64decode(key, validate=True)
         Ed25519PublicKey.from_public_bytes(raw).verify(base64.b64decode(signature, validate=True), statement)
-    except (InvalidSignature, ValueError):
+    except InvalidSignature, ValueError:
         raise Rejected("NOT_AUTHORISED", "the signature is not of the key that was given") from None
     return base64.b64encode(raw).decode()
 

@@ -10,7 +10,7 @@ An "epoch" is a fencing token, which rises with every grant of a claim.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Any, TypeVar, get_args
+from typing import Any, get_args
 
 import msgspec
 from msgspec.structs import asdict
@@ -19,9 +19,6 @@ from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.repo_paths import WirePath
 from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.core.work_report import WorkReport
-
-E = TypeVar("E", bound="Event")
-S = TypeVar("S", bound=msgspec.Struct)
 
 
 class Event(msgspec.Struct, frozen=True, kw_only=True, gc=False, tag_field="kind"):
@@ -35,13 +32,13 @@ def kind_of(event: Event | type[Event]) -> str:
     return str(event.__struct_config__.tag)
 
 
-def made_from(source: msgspec.Struct, kind: type[S], **fields: Any) -> S:
+def made_from[S: msgspec.Struct](source: msgspec.Struct, kind: type[S], **fields: Any) -> S:
     """Build a ``kind`` from ``fields``, and from the fields of ``source`` that have the same names as in ``kind``."""
     copied = {name: value for name, value in asdict(source).items() if name in kind.__struct_fields__}
     return kind(**copied | fields)
 
 
-def event_from(kind: type[E], command: msgspec.Struct, at: float, **fields: Any) -> E:
+def event_from[E: Event](kind: type[E], command: msgspec.Struct, at: float, **fields: Any) -> E:
     """Build an event from the command's fields of the same names, and from ``fields``."""
     return made_from(command, kind, at=at, **fields)
 

@@ -4,17 +4,13 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Iterator
-from typing import Generic, TypeVar
 
 import msgspec
 
 from synapse_hub.core.persistent_map import Map
 
-K = TypeVar("K")
-V = TypeVar("V")
 
-
-class ExpiringMap(msgspec.Struct, Generic[K, V], frozen=True):
+class ExpiringMap[K, V](msgspec.Struct, frozen=True):
     """An immutable map whose entries each have a time, and are evicted by age or by count.
 
     Attributes:

@@ -104,7 +104,7 @@ class RemovedWorktrees:
             return self._of_missing_repository(repository, suspects)
         try:
             listed = self._ids(repository)
-        except (CheckoutError, OSError):
+        except CheckoutError, OSError:
             return []
         removed = [entry for entry in suspects if entry.worktree not in listed]
         if len(removed) == len(entries):

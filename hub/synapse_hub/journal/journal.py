@@ -358,5 +358,5 @@ def _parse_slot(slot: bytes) -> Mark | None:
         if int(checksum, 16) != zlib.crc32(body):
             return None
         return msgspec.json.decode(body, type=Mark)
-    except (ValueError, msgspec.MsgspecError):
+    except ValueError, msgspec.MsgspecError:
         return None

@@ -5,12 +5,8 @@ One log serves all readers. Each reader only needs to remember the last revision
 
 from __future__ import annotations
 
-from typing import Generic, TypeVar
 
-Key = TypeVar("Key")
-
-
-class ChangeLog(Generic[Key]):
+class ChangeLog[Key]:
     """A compacted log: it has each key once, at the revision of its last change."""
 
     def __init__(self) -> None:

@@ -146,7 +146,7 @@ class Feed:
             return Listener(state, scope, int(seq), RelayPosition(int(revision)))
         return Listener(state)
 
-    async def stream(self, peer: str, cursor: str = "") -> AsyncGenerator[bytes, None]:
+    async def stream(self, peer: str, cursor: str = "") -> AsyncGenerator[bytes]:
         """Yield the feed for ``peer``, until it leaves the team or disconnects.
 
         A slow peer pauses only its own stream.

@@ -172,7 +172,7 @@ def _matches(request: SignedRequest, parameters: str, key: Ed25519PublicKey) -> 
     try:
         signature = base64.b64decode(text.removeprefix("hub=:").removesuffix(":"), validate=True)
         key.verify(signature, _signed_text(request, parameters))
-    except (ValueError, InvalidSignature):
+    except ValueError, InvalidSignature:
         return False
     return text == f"hub=:{base64.b64encode(signature).decode()}:"
 

@@ -22,7 +22,7 @@ from collections import Counter
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from functools import partial
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 from urllib.parse import urlencode
 
 import msgspec
@@ -43,8 +43,6 @@ from synapse_hub.peers.lease_cache import LeaseCache
 from synapse_hub.peers.membership import Membership, Names, convert_owners
 from synapse_hub.peers.peer_client import JSON, Unreachable
 from synapse_hub.writer import Hub
-
-T = TypeVar("T")
 
 # How long the next owner may take to fetch the claims.
 _FETCH_S = 20.0
@@ -446,7 +444,7 @@ async def _wait_until(condition: Callable[[], bool], timeout_s: float) -> None:
                 await asyncio.sleep(_POLL_S)
 
 
-def _read(document: dict[str, Any], kind: type[T]) -> T:
+def _read[T](document: dict[str, Any], kind: type[T]) -> T:
     try:
         return msgspec.convert(document, kind)
     except msgspec.ValidationError as error:

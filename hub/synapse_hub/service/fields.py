@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 from msgspec.structs import replace
@@ -15,11 +15,8 @@ from synapse_git.base import constants, repo_paths
 from synapse_hub.core.commands import Body, OfferResource, TakeClaim
 from synapse_hub.core.refusals import Rejected
 
-T = TypeVar("T")
-B = TypeVar("B", bound=Body)
 
-
-def finite(value: object, default: T) -> float | T:
+def finite[T](value: object, default: T) -> float | T:
     """Convert ``value`` to a finite number. Text, booleans, null, NaN and infinities give ``default``."""
     if isinstance(value, bool) or not isinstance(value, int | float):
         return default
@@ -124,7 +121,7 @@ _EXCEPTIONS: dict[type[Body], dict[str, Callable[[Any, str], Any]]] = {
 }
 
 
-def checked(body: B, **known: Any) -> B:
+def checked[B: Body](body: B, **known: Any) -> B:
     """Return a copy of ``body`` with its fields validated and normalised. Raises: Rejected, InvalidScope.
 
     ``known`` has field values that the caller has already checked. They replace those of ``body``.

@@ -5,27 +5,24 @@ from __future__ import annotations
 import json
 import re
 from itertools import accumulate
-from typing import TypeVar
 
 import msgspec
 
 from synapse_git.base import constants, repo_paths
 from synapse_hub.core.refusals import Rejected
 
-T = TypeVar("T")
 
-
-def parse(raw: bytes, kind: type[T]) -> T:
+def parse[T](raw: bytes, kind: type[T]) -> T:
     """Decode JSON as ``kind``, with a limit on its depth. Raises: Rejected, InvalidScope."""
     if raw.count(b"[") + raw.count(b"{") > constants.MAX_JSON_DEPTH and _too_deep(raw):
         raise Rejected("INVALID_REQUEST", f"the body is nested deeper than {constants.MAX_JSON_DEPTH}")
     try:
         return msgspec.json.decode(raw, type=kind)
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         return _parse_leniently(raw, kind)
 
 
-def _parse_leniently(raw: bytes, kind: type[T]) -> T:
+def _parse_leniently[T](raw: bytes, kind: type[T]) -> T:
     """Decode JSON that msgspec rejects, since it has NaN, an infinity, or paths that are not UTF-8.
 
     Spec: INV-LL-3

@@ -49,7 +49,7 @@ def import_owners(state: str, store: Store, common_dir: str) -> None:
         with open(path, "rb") as file:
             by_tree = {tree: saved for _, tree, saved in json.load(file) if tree}
         sessions = agent_names.sessions({"XDG_STATE_HOME": os.path.dirname(state)})
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         return
     names = {_ENDED + session.id: session.name for session in sessions if session.id}
     for git_dir in checkout.all_git_dirs(common_dir):

@@ -51,5 +51,5 @@ def read(index_file: str) -> list[FixedVersion]:
         return []
     try:
         return msgspec.msgpack.decode(files.read(index_file + _SUFFIX, _MAX_BYTES), type=list[FixedVersion])
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return []

@@ -13,7 +13,6 @@ import posixpath
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import TypeVar
 
 from synapse_git.base import package_managers, repo_paths, texts
 from synapse_git.changes.separability import undeclared_packages
@@ -25,8 +24,6 @@ from synapse_git.history.lines.line_owners import is_changed
 from synapse_git.history.lines.writers import Writers
 from synapse_git.languages.packages import declared, lock_entries
 from synapse_git.languages.packages.lock_entries import PROJECT, Entries
-
-_Key = TypeVar("_Key")
 
 
 def between_installs(cut: Cut, versions: EarlierVersions) -> list[Dependency]:
@@ -57,7 +54,7 @@ def _shared_packages(base: Entries, result: Entries, whole: Entries) -> set[str]
     return shared - {PROJECT}
 
 
-def _differing(first: Mapping[_Key, object], second: Mapping[_Key, object]) -> set[_Key]:
+def _differing[Key](first: Mapping[Key, object], second: Mapping[Key, object]) -> set[Key]:
     return {name for name in first.keys() | second.keys() if first.get(name) != second.get(name)}
 
 

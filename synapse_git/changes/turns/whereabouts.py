@@ -34,7 +34,7 @@ def is_worktree_of(common_dir: str, root: str) -> bool:
     """Return true if ``root`` is an existing worktree of the repository at ``common_dir``. A submodule is not."""
     try:
         return os.path.lexists(f"{root}/.git") and os.path.samefile(checkout.shared(checkout.at(root)), common_dir)
-    except (OSError, CheckoutError):
+    except OSError, CheckoutError:
         return False
 
 

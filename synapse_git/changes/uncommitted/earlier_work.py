@@ -96,7 +96,7 @@ def of(env: Mapping[str, str], session: str) -> EarlierWork | None:
         stored = document["changes"].items()
         changes = {path: msgspec.convert(change, EarlierChange, str_keys=True) for path, change in stored}
         return EarlierWork(str(document["root"]), changes)
-    except (KeyError, AttributeError, msgspec.ValidationError):
+    except KeyError, AttributeError, msgspec.ValidationError:
         return None
 
 

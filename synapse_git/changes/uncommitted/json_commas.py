@@ -52,6 +52,6 @@ def stripped(texts: Sequence[bytes], whole: bytes) -> list[bytes]:
 def _is_valid(content: bytes) -> bool:
     try:
         json.loads(content)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return False
     return True

@@ -59,7 +59,7 @@ def has_passed(context: Context, work: Work, writers: Sequence[str], head: str, 
     """
     try:
         compared = _compare(context, work, writers, head, parts)
-    except (CheckoutError, OSError):
+    except CheckoutError, OSError:
         return False
     return compared is not None and compared.has_passed
 
@@ -137,7 +137,7 @@ def note(context: Context, work: Work, names: Sequence[str], parts: Sequence[Par
     try:
         compared = _compare(context, work, names, outcome.old_head, parts)
         overtaken = _committed_since(work, compared, outcome.old_head, parts) if compared else []
-    except (CheckoutError, OSError):  # a commit that was made must not look like a failure
+    except CheckoutError, OSError:  # a commit that was made must not look like a failure
         compared, overtaken = None, []
     if overtaken:
         paths = output.listed(overtaken)

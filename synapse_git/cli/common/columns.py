@@ -16,7 +16,7 @@ def output_width() -> int:
         return int(chosen)
     try:
         return os.get_terminal_size(sys.stdout.fileno()).columns or _WIDTH_OF_A_PIPE
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return _WIDTH_OF_A_PIPE
 
 

@@ -5,13 +5,11 @@ from __future__ import annotations
 import contextvars
 import threading
 from collections.abc import Callable, Hashable
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from synapse_git.base import texts
 from synapse_git.base.bounded import trim
 from synapse_git.base.errors import SynapseError
-
-T = TypeVar("T")
 
 _MAX_KEPT = 50
 # The most loads that run at once. One load that hangs does not block the others, and holding down a key does not start
@@ -19,14 +17,14 @@ _MAX_KEPT = 50
 _MAX_RUNNING = 3
 
 
-class Loaded(NamedTuple, Generic[T]):
+class Loaded[T](NamedTuple):
     """The result of a load. ``value`` is None until the load has ended, and also if it failed with ``problem``."""
 
     value: T | None = None
     problem: str = ""
 
 
-class Loader(Generic[T]):
+class Loader[T]:
     """A cache whose values are loaded in background threads. Such a thread calls ``wake`` when its load has ended."""
 
     def __init__(self, wake: Callable[[], object]) -> None:

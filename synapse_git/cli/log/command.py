@@ -16,7 +16,6 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
 from itertools import chain, filterfalse
-from typing import TypeVar
 
 import click
 
@@ -28,8 +27,6 @@ from synapse_git.cli.log.lines import Event
 from synapse_git.cli.log.narrator import with_approvals_first
 from synapse_git.cli.log.story import Story
 from synapse_git.client import hub_client
-
-T = TypeVar("T")
 
 # The default for --limit on a terminal, where nobody wants to scroll through a year of events.
 _TERMINAL_LIMIT = 50
@@ -102,7 +99,7 @@ def _print_documents(context: Context, limit: int | None, *, following: bool) ->
     output.structure({"events": _last(events, limit), "activity": activity})
 
 
-def _last(items: list[T], limit: int | None) -> list[T]:
+def _last[T](items: list[T], limit: int | None) -> list[T]:
     return items if limit is None else items[max(0, len(items) - limit) :]
 
 
@@ -134,7 +131,7 @@ def follow(context: Context, after: str) -> Iterator[Event]:
             time.sleep(_HUB_POLL_S)
 
 
-def _read_recent_events(
+def _read_recent_events[T](
     context: Context, most: int | None, convert: Callable[[list[Event]], list[T]]
 ) -> tuple[list[T], str]:
     """Read the journal's last events and pass them to ``convert``. Return its result and the last event's id.
@@ -166,5 +163,5 @@ def hub_grants(context: Context) -> bool:
     """Return true if a hub is running that can grant claims. Never start a hub."""
     try:
         return hub_client.ask_running(context.hub, "/v2/health") is not None
-    except (HubUnreachable, Refused):
+    except HubUnreachable, Refused:
         return False

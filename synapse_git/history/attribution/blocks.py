@@ -8,15 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
-from typing import TypeVar
 
 from synapse_git.history.attribution import words
 
 # Extend a run backwards by at most this many lines. That bounds the time spent on repetitive text.
 _MAX_LINES_BACK = 20
 _OPENINGS = (b"{", b"[", b"(", b"/*", b"/**", b"<!--")
-
-_Label = TypeVar("_Label")
 
 
 def run_lengths(lines: Sequence[bytes], text: bytes) -> list[int]:
@@ -65,7 +62,7 @@ def _start_of_run(lines: Sequence[bytes], last: int, text: bytes) -> int:
     return first
 
 
-def spread(labels: Mapping[int, _Label], lines: Sequence[bytes]) -> list[_Label]:
+def spread[Label](labels: Mapping[int, Label], lines: Sequence[bytes]) -> list[Label]:
     """Return a label for every line, given the labels of some lines. A line without one gets the label of its block.
 
     ``labels`` maps line indexes to labels. It must be in ascending order, and must not be empty.
@@ -74,7 +71,7 @@ def spread(labels: Mapping[int, _Label], lines: Sequence[bytes]) -> list[_Label]
     ['Ana', 'Ana', 'Ana', 'Ben', 'Ben', 'Ben']
     """
     known = list(labels)
-    by_line: list[_Label] = []
+    by_line: list[Label] = []
     for above, below in pairwise(known):
         by_line += [labels[above]] * (_start_of_block(lines, above, below) - len(by_line))
     return by_line + [labels[known[-1]]] * (len(lines) - len(by_line))

@@ -352,7 +352,7 @@ def _aligned(old: Sequence[bytes], new: Sequence[bytes]) -> list[tuple[int, int]
     """
     old_letters, new_letters = [*map(_letter_pairs, old)], [*map(_letter_pairs, new)]
     same_index_pairs = [(index, index) for index in range(len(old))]
-    renamed = [*map(_is_renamed, old, new)] if len(old) == len(new) else []
+    renamed = [*map(_is_renamed, old, new, strict=True)] if len(old) == len(new) else []
     if renamed and all(renamed):
         return same_index_pairs
     all_match_by_index = bool(renamed) and all(

@@ -18,7 +18,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import pairwise, takewhile
-from typing import NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from synapse_git.history.lines.line_matching import Hunk, edited_pairs
 from synapse_git.history.lines.writers import NOBODY, Writers
@@ -43,9 +43,6 @@ class Marked(Protocol):
     def is_crossing(self) -> bool: ...
 
 
-Line = TypeVar("Line", bound=Marked)
-
-
 class _Replacement(NamedTuple):
     """The indexes of a run of removed lines, and of the added lines that follow it. There may be no added lines."""
 
@@ -59,7 +56,7 @@ def overlap(some: Writers, others: Writers) -> bool:
     return any(writer.overlaps(other) for writer in some for other in others)
 
 
-def interleaved(lines: Sequence[Line], hunks: Sequence[Hunk], writers: Writers) -> list[Line]:
+def interleaved[Line: Marked](lines: Sequence[Line], hunks: Sequence[Hunk], writers: Writers) -> list[Line]:
     """Pair the lines of each replacement that ``writers`` are about to change with ``hunks``. Return the new list.
 
     The positions in ``hunks`` count only the lines that are in the file now.
@@ -100,7 +97,7 @@ def interleaved(lines: Sequence[Line], hunks: Sequence[Hunk], writers: Writers) 
     return result
 
 
-def with_shared_runs_paired(lines: Sequence[Line]) -> list[Line]:
+def with_shared_runs_paired[Line: Marked](lines: Sequence[Line]) -> list[Line]:
     """Pair the lines of each replacement in which different writers have removed lines. Return the new list.
 
     Two agents' edits of adjacent lines may be recorded as one change, and only later be told apart. Without pairing,
@@ -115,7 +112,9 @@ def with_shared_runs_paired(lines: Sequence[Line]) -> list[Line]:
     return result
 
 
-def cuts(old: Sequence[Line], new: Sequence[bytes], below: Line | None, writers: Writers) -> Iterator[tuple[int, int]]:
+def cuts[Line: Marked](
+    old: Sequence[Line], new: Sequence[bytes], below: Line | None, writers: Writers
+) -> Iterator[tuple[int, int]]:
     """Say how to merge the texts ``new``, which ``writers`` have just written, into the stretch ``old`` of the list.
 
     The new texts replace all lines of ``old`` that are not yet removed. ``below`` is the line that follows ``old``.
@@ -224,11 +223,11 @@ def _replacements(lines: Sequence[Marked]) -> Iterator[_Replacement]:
         start = next_removed
 
 
-def _leading_lines_of_one_writer(added: Sequence[Line]) -> list[Line]:
+def _leading_lines_of_one_writer[Line: Marked](added: Sequence[Line]) -> list[Line]:
     return [*takewhile(lambda line: overlap(line.added_by, added[0].added_by), added)]
 
 
-def _paired(removed: Sequence[Line], added: Sequence[Line]) -> list[Line]:
+def _paired[Line: Marked](removed: Sequence[Line], added: Sequence[Line]) -> list[Line]:
     """Merge the two halves of a replacement, so that each edited line is directly before its edit.
 
     So `-a -b +A +B` becomes `-a +A -b +B`. A removed line is paired only if it was removed by the writer of the first

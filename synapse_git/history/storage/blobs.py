@@ -118,7 +118,7 @@ class Blobs:
                 while not unpacker.eof and (chunk := unpacker.unconsumed_tail or file.read(_CHUNK_BYTES)):
                     digest.update(unpacker.decompress(chunk, _CHUNK_BYTES))
             digest.update(unpacker.flush())
-        except (OSError, zlib.error):
+        except OSError, zlib.error:
             return False
         return unpacker.eof and digest.hexdigest() == blob
 
@@ -128,7 +128,7 @@ class Blobs:
             return content
         try:
             stored = zlib.decompress(self._packed(blob))
-        except (OSError, zlib.error):
+        except OSError, zlib.error:
             return None
         return stored.partition(b"\0")[2] if digests.of(_algorithm_of(blob), stored).hex() == blob else None
 

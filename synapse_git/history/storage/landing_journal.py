@@ -17,7 +17,7 @@ import os
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from typing import Annotated, TypeVar
+from typing import Annotated
 
 import msgspec
 
@@ -31,7 +31,6 @@ _MAX_BYTES = 1 << 30
 _POLL_S = 0.02
 
 CommitId = Annotated[str, msgspec.Meta(pattern=r"^[0-9a-f]{40,64}\Z")]
-_Record = TypeVar("_Record")
 
 
 class MergedFile(msgspec.Struct, frozen=True):
@@ -167,7 +166,7 @@ def _journal_file(git_dir: str) -> str:
     return f"{git_dir}/{LANDING_JOURNAL}"
 
 
-def _read(path: str, kind: type[_Record]) -> _Record | None:
+def _read[Record](path: str, kind: type[Record]) -> Record | None:
     """Read a record of the type ``kind``. Return None if the file is missing or damaged.
 
     Raises:
@@ -178,5 +177,5 @@ def _read(path: str, kind: type[_Record]) -> _Record | None:
         if msgspec.json.decode(content, type=_Version).format > _FORMAT:
             raise CheckoutError(f"a newer synapse-git has landed here. Install it again, or: rm {texts.shell(path)}")
         return msgspec.json.decode(content, type=kind)
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return None

@@ -92,7 +92,7 @@ def snapshot(full: str) -> PathSnapshot:
     """Read the current state of the path ``full``. Raises: OSError."""
     try:
         status = os.lstat(full)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return PathSnapshot()
     if stat.S_ISDIR(status.st_mode):
         return PathSnapshot()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 import msgspec
 
@@ -14,10 +14,9 @@ class _Versioned(Protocol):
     def format(self) -> int: ...
 
 
-_Fact = TypeVar("_Fact", bound=_Versioned)
-
-
-def readable(decode: Callable[[bytes], _Fact], values: Iterable[bytes], newest_format: int) -> list[_Fact]:
+def readable[Fact: _Versioned](
+    decode: Callable[[bytes], Fact], values: Iterable[bytes], newest_format: int
+) -> list[Fact]:
     """Decode ``values``. Skip those that are malformed, or in a format after ``newest_format``."""
     facts = []
     for raw in values:

@@ -96,7 +96,7 @@ def matches(copy: Copy, full: str) -> bool:
             return blob_id(os.readlink(os.fsencode(full))) == copy.blob
         with open_file(full) as file:
             return not copy.blob or copy.outdated or stream_id(file, status.st_size) == copy.blob
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return not copy.mode
     except OSError:
         return False

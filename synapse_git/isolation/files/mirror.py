@@ -63,7 +63,7 @@ def copy_tree(source: str, target: str, rules: Rules) -> None:
                     remove(path)
                 if not (rules.keeps_hard_links and _link_again(entry, path)):
                     _copy(entry.path, path, entry.stat())
-        except (FileNotFoundError, PermissionError):  # an installer is at work, or a sandbox denies it
+        except FileNotFoundError, PermissionError:  # an installer is at work, or a sandbox denies it
             remove(path)
     for name in present.keys() - rules.skipped:
         remove(f"{target}/{name}")

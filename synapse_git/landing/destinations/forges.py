@@ -56,7 +56,7 @@ class _Forge(ABC):
         """Return the branch's open pull requests, or None if the program fails."""
         try:
             return [*self._list()]
-        except (ValueError, LookupError, TypeError, AttributeError):
+        except ValueError, LookupError, TypeError, AttributeError:
             return None
 
     def propose(self, proposal: Proposal) -> Answer:

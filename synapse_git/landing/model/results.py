@@ -56,7 +56,7 @@ def read(common_dir: str) -> list[Result]:
     """
     try:
         return [*map(_result, _FORMAT.read(path(common_dir))["results"])]
-    except (CheckoutError, LookupError, TypeError, ValueError):
+    except CheckoutError, LookupError, TypeError, ValueError:
         return []
 
 

@@ -47,7 +47,7 @@ def advice(invocation: LandContext, candidate: Candidate, in_the_way: Collection
             return ""
         claims.check_claims(invocation, main, [*candidate.changes], candidate.people)
         revision = _revision(candidate)
-    except (NotLanded, SynapseError):  # a file is claimed, or Git is too old for a trial merge
+    except NotLanded, SynapseError:  # a file is claimed, or Git is too old for a trial merge
         return ""
     sentences = ["That work applies cleanly on top, so you can also merge by hand."]
     if invocation.test_command and not is_tested:

@@ -27,7 +27,7 @@ def load_json(content: bytes) -> Mapping[str, Any]:
     text = _TRAILING_COMMA.sub(r"\1", _COMMENT.sub(r"\1", documents.decode(content)))
     try:
         return table(json.loads(text))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
 
 

@@ -95,7 +95,7 @@ def packages(path: str, content: bytes) -> dict[str, set[str]] | None:
     try:
         for name, declaration in _declarations(file_format, content):
             declared.setdefault(name, set()).add(declaration)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     return declared
 
@@ -115,7 +115,7 @@ def settings(path: str, content: bytes) -> dict[Keys, object] | None:
         return {(line,): True for line in lines if re.search(r"\w", line) and not line.startswith(_COMMENT_LINE)}
     try:
         values = dict(_values(file_format, file_format.reader(content)))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     outside_lists = (keys for keys in values if not _lists_packages(file_format, keys))
     return {keys: values[keys] for keys in outside_lists if not _is_harmless(keys)}
@@ -159,7 +159,7 @@ def _lists_packages(file_format: _Format, keys: Keys) -> bool:
     *above, key = keys
     for key_path in file_format.lists.split():
         patterns = key_path.split("/")
-        if len(patterns) == len(keys) and all(map(fnmatchcase, keys, patterns)):
+        if len(patterns) == len(keys) and all(map(fnmatchcase, keys, patterns, strict=True)):
             return True
     is_group = bool(above) and above[-1] in _GROUPS_KEYS
     return is_group or (key not in _GROUPS_KEYS and bool(_LIST_KEY.fullmatch(key)))

@@ -20,7 +20,7 @@ class Statement:
 
     number: int
     arguments: int = 0
-    callee: "Function | None" = None
+    callee: Function | None = None
     text: str = ""
     body: list = field(default_factory=list)
     otherwise: list = field(default_factory=list)

@@ -39,7 +39,7 @@ class Server:
             if not self._answers:
                 await reader.read()
             self.ends.append("closed")
-        except (ConnectionResetError, asyncio.IncompleteReadError):
+        except ConnectionResetError, asyncio.IncompleteReadError:
             self.ends.append("reset")
         writer.close()
 

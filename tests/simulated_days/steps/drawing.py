@@ -6,7 +6,7 @@ import enum
 import functools
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from tests.simulated_days.day import Day
 from tests.simulated_days.facts import Actor, Turn
@@ -15,7 +15,6 @@ from tests.simulated_days.session import Session
 from tests.simulated_days.snapshot import Worktree
 from tests.simulated_days.worlds import Mix
 
-T = TypeVar("T")
 Play = Callable[[Day], None]
 _STAYS = 0.7
 _BY_AGENT = 0.55
@@ -53,7 +52,7 @@ def step(weight: float, *themes: Theme, basic: bool = True) -> Callable[[Play], 
     return register
 
 
-def one_of(day: Day, choices: Sequence[T]) -> T:
+def one_of[T](day: Day, choices: Sequence[T]) -> T:
     """Draw one of ``choices``. Raises `Impossible` if there are none."""
     if not choices:
         raise Impossible

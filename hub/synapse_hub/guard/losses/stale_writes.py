@@ -54,6 +54,6 @@ def _patch_applies(root: str, landed: LandedFile) -> bool:
     try:
         patch = git.run(arguments, git.scrubbed(os.environ))
         index.run(root, ["apply", "--check", "--whitespace=nowarn"], {}, patch)
-    except (CheckoutError, OSError):
+    except CheckoutError, OSError:
         return False
     return True

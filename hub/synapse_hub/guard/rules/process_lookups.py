@@ -81,7 +81,7 @@ def _started_by(process: psutil.Process, live: Sequence[Actor]) -> set[str]:
     """
     try:
         env = process.environ()
-    except (psutil.Error, OSError, SystemError):  # for SystemError, see `process_table.SafeProcess`
+    except psutil.Error, OSError, SystemError:  # for SystemError, see `process_table.SafeProcess`
         return set()
     names = set()
     for session in live:

@@ -8,11 +8,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import Future
-from typing import Any, TypeVar
+from typing import Any
 
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
-
-T = TypeVar("T")
 
 
 class EventLoop:
@@ -28,10 +26,10 @@ class EventLoop:
         """Call ``function`` soon, without waiting for it."""
         self._loop.call_soon_threadsafe(function)
 
-    def start(self, coroutine: Coroutine[Any, Any, T]) -> Future[T]:
+    def start[T](self, coroutine: Coroutine[Any, Any, T]) -> Future[T]:
         return asyncio.run_coroutine_threadsafe(coroutine, self._loop)
 
-    def wait(self, awaitable: Awaitable[T]) -> T:
+    def wait[T](self, awaitable: Awaitable[T]) -> T:
         async def run() -> T:
             return await awaitable
 

@@ -94,7 +94,7 @@ def _exists(pid: int) -> bool:
         return False
     try:
         os.kill(pid, 0)
-    except (OSError, OverflowError):
+    except OSError, OverflowError:
         return False
     return True
 

@@ -9,13 +9,9 @@ import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future, wait
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from synapse_git.base.errors import SynapseError
 from synapse_hub.threads import in_thread
-
-Key = TypeVar("Key")
-Value = TypeVar("Value")
 
 # How long `Refreshed.get` waits for the reads that it has started, without and with `at_once`.
 _PATIENCE_S = 0.3
@@ -27,7 +23,7 @@ _MAX_PAUSE_S = 10.0
 
 
 @dataclass(frozen=True)
-class StampedReader(Generic[Value]):
+class StampedReader[Value]:
     """A way to read a value, with a cheap check of whether it needs reading again.
 
     ``stamp`` returns something different whenever ``read`` may return something different.
@@ -38,7 +34,7 @@ class StampedReader(Generic[Value]):
 
 
 @dataclass
-class _Slot(Generic[Value]):
+class _Slot[Value]:
     """One cached value, and the state of its refresh."""
 
     value: Value | None = None
@@ -51,12 +47,12 @@ class _Slot(Generic[Value]):
         try:
             if (stamp := source.stamp()) != self.stamp:
                 self.value, self.stamp = source.read(), stamp
-        except (SynapseError, OSError):  # the `status` and `doctor` commands report what is wrong with the source
+        except SynapseError, OSError:  # the `status` and `doctor` commands report what is wrong with the source
             self.value = self.stamp = None
         self.due_at = time.monotonic() + min((time.monotonic() - began) * _PAUSE_FACTOR, _MAX_PAUSE_S)
 
 
-class Refreshed(Generic[Key, Value]):
+class Refreshed[Key, Value]:
     """A cache of values by key. Only one thread at a time may use it."""
 
     def __init__(self) -> None:

@@ -6,7 +6,6 @@ The team's owner has the claims themselves, so a file that cannot be read or wri
 from __future__ import annotations
 
 import logging
-from typing import TypeVar
 
 import msgspec
 
@@ -24,10 +23,7 @@ class Stored(msgspec.Struct):
     format: int
 
 
-_Contents = TypeVar("_Contents", bound=Stored)
-
-
-def read(path: str, kind: type[_Contents]) -> _Contents | None:
+def read[Contents: Stored](path: str, kind: type[Contents]) -> Contents | None:
     """Return the file's contents, or None if it is missing, damaged or of a later release."""
     try:
         stored = msgspec.json.decode(files.read(path, _MAX_BYTES), type=kind)

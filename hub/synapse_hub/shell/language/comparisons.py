@@ -133,7 +133,7 @@ class _Test:
             return None
         try:
             return Regex(pattern, self.disk.check_time, extended=True).occurs_in(item)
-        except (Unsupported, OutOfTime):
+        except Unsupported, OutOfTime:
             return None
 
 

@@ -12,7 +12,7 @@ environment variable. "Advice" is the text of a refusal that suggests another co
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 
 from synapse_hub.shell.model.command import Order, Word
 
@@ -538,7 +538,7 @@ class RunsAlias:
     options: tuple[str | None, ...] = ()
 
 
-InCheckout: TypeAlias = (
+InCheckout = (
     Discards
     | Cleans
     | Stages
@@ -560,7 +560,7 @@ InCheckout: TypeAlias = (
     | PrunesWorktrees
 )
 """The effects that are judged in the checkout in which their command runs."""
-Unsettled: TypeAlias = (
+Unsettled = (
     IfPath
     | IfConfigured
     | IfTurnedOff
@@ -573,7 +573,7 @@ Unsettled: TypeAlias = (
     | RunsAlias
 )
 """The effects that depend on the repository's state. `rules.commands.resolve` replaces them with other effects."""
-Effect: TypeAlias = (
+type Effect = (
     InCheckout | Unsettled | Writes | Removes | Commits | Requires | Signals | Administers | Installs | Lands | Unknown
 )
 

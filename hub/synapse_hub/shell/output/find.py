@@ -125,7 +125,7 @@ def found_by(asked: Search, directory: str, disk: Disk) -> list[Word]:
             if len(paths) == _MAX_FOUND:
                 return [*paths, None]
             paths.append(path)
-    except (_Unsupported, regex.Unsupported, OutOfTime):
+    except _Unsupported, regex.Unsupported, OutOfTime:
         return [*paths, None]
     # `uncertain` means that an earlier command of the line may have created files that `disk` does not know.
     return [*paths, None] if disk.uncertain else paths
@@ -280,7 +280,7 @@ def _comparison(test: str, value: str) -> _Test:
 def _newer_than(reference: str) -> _Test:
     try:
         limit = os.lstat(reference).st_mtime_ns
-    except (OSError, ValueError):
+    except OSError, ValueError:
         raise _Unsupported from None
     return lambda entry: os.lstat(entry.full).st_mtime_ns > limit
 

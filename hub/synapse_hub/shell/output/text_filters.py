@@ -78,7 +78,7 @@ def _filtered(words: Sequence[str], stdin: Callable[[], Word], disk: Disk, ignor
         given.options.add("E")
     try:
         return "".join(f"{line}\n" for line in apply(given, lines, disk))
-    except (Unsupported, OutOfTime):
+    except Unsupported, OutOfTime:
         return None
 
 

@@ -42,7 +42,7 @@ def output_of(command: ShellCommand, earlier: Sequence[ShellCommand]) -> Word:
     """
     try:
         rows = _rows(command, earlier)
-    except (Unsupported, OSError):
+    except Unsupported, OSError:
         return None
     return "".join(f"{row}\n" for row in rows) or None
 

@@ -197,7 +197,7 @@ def _belongs_to(process: SafeProcess, users: Word) -> bool:
 def _started_at(process: SafeProcess) -> float:
     try:
         return process.create_time()
-    except (psutil.Error, OSError):
+    except psutil.Error, OSError:
         raise Unsupported from None
 
 

@@ -124,5 +124,5 @@ def _read(path: str) -> list[AnnouncedFix]:
         whole_lines = files.read(path, _MAX_BYTES).split(b"\n")[:-1]
         return [msgspec.json.decode(line, type=AnnouncedFix) for line in whole_lines]
     # Without the announcements, the fixes are attributed like any other change.
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return []

@@ -168,7 +168,7 @@ class CheckoutReader:
         full = self._tree.full(path)
         try:
             status = os.lstat(full) if self._is_plain(path.rpartition("/")[0]) else None
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             status = None
         except PermissionError:  # The file's state is unknown. `read` drops this empty reading.
             return Reading(path, None, None, 0.0)

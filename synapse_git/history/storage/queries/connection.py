@@ -10,16 +10,13 @@ import sqlite3
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
 from synapse_git.base import files, texts
 from synapse_git.history.storage import damage, database, location
 from synapse_git.history.storage.database import HistoryError
-
-_Raw = TypeVar("_Raw")
-_Value = TypeVar("_Value")
 
 
 class HistoryDamaged(HistoryError):
@@ -93,7 +90,7 @@ class Connection:
             except (sqlite3.Error, OSError) as error:
                 raise self._as_history_error(error) from error
 
-    def decode(self, decoder: Callable[[_Raw], _Value], raw: _Raw) -> _Value:
+    def decode[Raw, Value](self, decoder: Callable[[Raw], Value], raw: Raw) -> Value:
         """Decode a stored value with ``decoder``, and treat a failure as damage to the database.
 
         SQLite has no checksums, so damage may become apparent only at this point.

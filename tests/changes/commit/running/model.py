@@ -48,7 +48,7 @@ class Statement:
     kind: str
     number: Changeable
     exists: Changeable
-    callee: "Function | None" = None
+    callee: Function | None = None
 
     def meaning(self, writers):
         """Return a key that is equal for two statements with the same text."""

@@ -46,7 +46,7 @@ def _missing_in_file(path: str, hunks: Sequence[PatchHunk]) -> list[PatchHunk]:
         content = read(path, HISTORY_MAX_FILE_BYTES)
     except FileNotFoundError:
         return list(hunks)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return []
     return missing_in(content, hunks) if len(content) < HISTORY_MAX_FILE_BYTES else []
 

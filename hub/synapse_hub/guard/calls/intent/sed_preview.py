@@ -76,5 +76,5 @@ def _run(program: str, options: Sequence[str], content: bytes) -> bytes | None:
             )
             output.seek(0)
             return output.read()
-    except (OSError, ValueError, subprocess.SubprocessError):
+    except OSError, ValueError, subprocess.SubprocessError:
         return None

@@ -57,7 +57,7 @@ def size(transcript: str) -> int:
     """Return the transcript's size in bytes, or 0 if it is missing. Each new entry changes the size."""
     try:
         return os.path.getsize(transcript)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0
 
 
@@ -107,7 +107,7 @@ def last_failed_prompt(transcript: str) -> FailedPrompt | None:
 def _time(entry: dict[str, Any]) -> float:
     try:
         return datetime.fromisoformat(entry["timestamp"]).timestamp()
-    except (LookupError, TypeError, ValueError, OverflowError):
+    except LookupError, TypeError, ValueError, OverflowError:
         return 0.0
 
 
@@ -128,5 +128,5 @@ def _tail(path: str) -> bytes:
             status = os.fstat(file.fileno())
             regular = stat.S_ISREG(status.st_mode)
             return os.pread(file.fileno(), _TAIL_BYTES, max(status.st_size - _TAIL_BYTES, 0)) if regular else b""
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return b""

@@ -43,7 +43,7 @@ def is_all(paths: Collection[str]) -> bool:
                     return False
                 if _may_hold_repository(real_path, root):
                     return False
-    except (SynapseError, OSError):
+    except SynapseError, OSError:
         return False
     return True
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 import re
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from synapse_git.repo import git, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
@@ -46,7 +46,7 @@ class Push(NamedTuple):
 
 
 # An entry that already exists is identified by the id of its commit.
-Entry: TypeAlias = str | Push
+type Entry = str | Push
 
 
 class StashState(NamedTuple):

@@ -7,7 +7,7 @@ An example is the refusal of a push to main. `of` selects the function for each 
 from __future__ import annotations
 
 import os
-from typing import TypeAlias, assert_never
+from typing import assert_never
 
 from synapse_git.base import repo_paths, texts
 from synapse_hub.guard.denial import Explanation
@@ -37,7 +37,7 @@ from synapse_hub.guard.rules.wording import advice, phrases
 _MAX_NAMED = 3
 _IF_INTENDED = f'If that is intended:  {advice.OVERRIDE}="why" git commit …'
 
-FixedFact: TypeAlias = (
+type FixedFact = (
     RemovedRepositories
     | RemovedFolders
     | PushToMain

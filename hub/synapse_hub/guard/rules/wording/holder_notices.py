@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from synapse_git.agents.rights import Verb
 from synapse_git.base import repo_paths, texts
@@ -99,7 +99,7 @@ class ApprovedNotice(NamedTuple):
         return self._replace(finding=self.finding._replace(fact=fact), harms=harms)
 
 
-HolderNotice: TypeAlias = CarriedNotice | ApprovedNotice
+type HolderNotice = CarriedNotice | ApprovedNotice
 
 
 def of(objections: Sequence[Objection], decision: Decision, agent: str) -> list[HolderNotice]:
