@@ -26,7 +26,7 @@ MIN_LINES_IN_ONE_CHANGE = 2
 """Fewer lines suffice where one change is known to have both removed and added them."""
 # The rest of the line is checked too, to tell an import from a sentence that begins with "from" or "use".
 _IMPORT = re.compile(
-    rb"\s*(import\b|#include\b|from\s+\S+\s+import\b|(use|using)\s.*[;{]\s*$|use\s+[A-Z]\S*\s*$)|.*\brequire\("
+    rb"\s*((lazy\s+)?(from\s+\S+\s+)?import\b|#include\b|(use|using)\s.*[;{]\s*$|use\s+[A-Z]\S*\s*$)|.*\brequire\("
 )
 # A definition that moves to another module often gains one of these keywords.
 _VISIBILITY = re.compile(rb"^\s*(?:export|pub) +")

@@ -17,8 +17,9 @@ from typing import NamedTuple
 from synapse_git.history.lines import line_matching
 
 # The patterns are compiled at their first use.
+_REQUIRES = rb"(?:const|let|var) +(?:\{|[\w$]+ *= *require)"
 # The start of a line that may begin an import, after any BOM and indentation. One of `_FORMS` must match from there.
-_START = rb"(?m)^(?:\xef\xbb\xbf)?[ \t]*+(?=from |import\b|use |pub\b|(?:const|let|var) +(?:\{|[\w$]+ *= *require))"
+_START = rb"(?m)^(?:\xef\xbb\xbf)?[ \t]*+(?=(?:lazy|from|use) |import\b|pub\b|%b)" % _REQUIRES
 _COMMENT = rb"(?:#|//)[^\r\n]*+|/\*.*?\*/"
 _END = rb"[ \t]*;?[ \t]*(?:%b)?\r?(?:\n|\Z)" % _COMMENT
 _IN_PARENTHESES = rb"\((?:%b|\"[^\"\n]*\"|[\w\s,.\x80-\xff])*+\)" % _COMMENT
@@ -31,11 +32,14 @@ _LINK = rb"(?P<name>[\w$]+) *= *require\(%b\)(?P<kind>%b)" % (_PATH, _ACCESS)
 _UNNAMED_LINK = rb"""[\w$]+ *= *require\(['"][^'"\n]+['"]\)%b""" % _ACCESS
 _FORMS = {
     # `from a.b import c, d as e`
-    "from": rb"from +(?P<module>[\w.]+) +import *(?P<names>\*|%b|(?:[\w ,\x80-\xff]|\\\r?\n)++)" % _IN_PARENTHESES,
+    "from": (
+        rb"(?P<kind>lazy +)?from +(?P<module>[\w.]+) +import *"
+        rb"(?P<names>\*|%b|(?:[\w ,\x80-\xff]|\\\r?\n)++)" % _IN_PARENTHESES
+    ),
     # `import static a.B.c;`
     "java": rb"import +(?P<kind>static +)?(?P<names>[\w$.*]+)(?=;)",
     # `import a.b, c as d`
-    "python": rb"import +(?P<names>[\w.]+(?: +as +\w+)?(?: *, *[\w.]+(?: +as +\w+)?)*)",
+    "python": rb"(?P<kind>lazy +)?import +(?P<names>[\w.]+(?: +as +\w+)?(?: *, *[\w.]+(?: +as +\w+)?)*)",
     # `import a, { b } from 'c'`
     "es": rb"import *(?P<kind>type +)?(?P<names>[\w$*, ]*(?:%b)?)\s*from *%b(?: with \{.*\})?" % (_IN_BRACES, _PATH),
     # `var a = require('a'), b = require('b')`

@@ -26,7 +26,7 @@ _WITHOUT_PARSER = {
 # For each language, a regular expression for an import of the module NAME.
 _IMPORTS = {
     "JavaScript": r"""\b(?:from|import|require|use)[ (]*["']NAME["'/]""",
-    "Python": r"^[ \t]*(?:from +|import +(?:[\w. ]+, *)*)NAME\b",
+    "Python": r"^[ \t]*(?:lazy +)?(?:from +|import +(?:[\w. ]+, *)*)NAME\b",
     "Rust": r"(?<![\w:])NAME::|\b(?:use|extern crate) NAME\b",
     "Go": r'^[ \t]*(?:import )?(?:[\w.]+ )?"NAME["/]',
     "Ruby": r"""\brequire[ (]["']NAME["'/]""",

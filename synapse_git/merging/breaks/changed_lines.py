@@ -19,7 +19,7 @@ WORD = re.compile(r"[\w$]+")
 # Matches a line that may bind a name: `def total`, `from cart import total`, `total = 1` or `total: int`.
 _PYTHON_BINDING = re.compile(
     r"\s*(?:async\s+)?(?:def|class)\s+(\w+)"
-    r"|\s*(?:from\s+\S+\s+)?import\b(.*)"
+    r"|\s*(?:lazy\s+)?(?:from\s+\S+\s+)?import\b(.*)"
     r"|\s*([\w.,()\[\] ]+?)\s*(?::|=(?!=))"
     r"|\s*([\w, ]+)\)?\s*(?:#.*)?$"  # a line of a wrapped import
 )
