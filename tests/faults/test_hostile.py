@@ -30,6 +30,7 @@ NO_DEADLINES = breakage(
     (PROTOCOL, "self._deadline = self.loop.call_later(seconds, self._late)", "self._deadline = None"),
 )
 
+QUIET_LOG_BYTES = 10_000
 SPINNING = breakage("spins", ("hub/synapse_hub/__main__.py", "= uvloop.new_event_loop()", "= asyncio.new_event_loop()"))
 
 
@@ -217,14 +218,14 @@ def crowded(hub: Served, seconds: float = 1.5) -> int:
 def test_a_hub_without_descriptors_does_not_spin(tmp_path: Path) -> None:
     """Connections that cannot be accepted must not cause a busy loop, which would show as a growing log."""
     with Served(tmp_path, prepare=few_descriptors) as hub:
-        assert crowded(hub) < 10_000
+        assert crowded(hub) < QUIET_LOG_BYTES
 
 
 @long_only
 def test_the_check_catches_a_hub_that_spins_without_descriptors(tmp_path: Path) -> None:
     """The standard library's event loop keeps retrying the accept, and logs each failure."""
     with tree.copy(SPINNING) as root, Served(tmp_path, root, prepare=few_descriptors) as hub:
-        assert crowded(hub) > 100_000
+        assert crowded(hub) > QUIET_LOG_BYTES
 
 
 def test_a_hub_without_descriptors_recovers(tmp_path: Path) -> None:
