@@ -97,13 +97,14 @@ advise() {
 
 tidy() {
     status=$?
+    trap '' INT TERM HUP # a second Ctrl-C must not stop the clean-up halfway
     rm -f "$log"
     # Remove a half-built environment, which the next run would mistake for a complete one.
     if [ -n "$unfinished" ]; then rm -rf "$unfinished"; fi
     # Installed hooks need the program, so put the old one back if its replacement has failed.
     if [ -n "$replaced" ]; then
         rm -rf "$replaced"
-        mv "$replaced.old" "$replaced"
+        mv "$replaced.being-replaced" "$replaced"
     fi
     exit "$status"
 }
@@ -159,11 +160,16 @@ has_pip() { "$python" -I -c 'import pip; assert int(pip.__version__.split(".")[0
 
 # set_aside_if_outdated DIR: moves the environment in DIR away if its Python is too old, so that a new one is made there.
 set_aside_if_outdated() {
+    # An earlier run was killed before it had finished the replacement. Start again from the old environment.
+    if [ -n "$(marked "$1.being-replaced")" ] || [ -e "$1.being-replaced/pipx_metadata.json" ]; then
+        rm -rf "$1"
+        mv "$1.being-replaced" "$1"
+    fi
     [ "$("$1/bin/python" -I -c 'import sys; print(sys.version_info < (3, 15))' 2>/dev/null)" = True ] || return 0
     [ -n "$(marked "$1")" ] || [ -e "$1/pipx_metadata.json" ] || return 0
     step "its Python is older than 3.15, so $1 is made again"
-    rm -rf "$1.old"
-    mv "$1" "$1.old"
+    [ ! -e "$1.being-replaced" ] || fail "$1.being-replaced was not made by this script. Move it away and run this again"
+    mv "$1" "$1.being-replaced"
     replaced=$1
 }
 
@@ -172,9 +178,22 @@ finish_replacement() {
     [ -n "$replaced" ] || return 0
     # Installed hooks name a script under a folder such as lib/python3.11. Link that name to the new folder.
     current=$(cd "$replaced/lib" && echo python3.*)
-    for former in "$replaced.old"/lib/python3.*; do ln -s "$current" "$replaced/lib/${former##*/}"; done
-    former=$replaced.old replaced=
+    for former in "$replaced.being-replaced"/lib/python3.*; do ln -s "$current" "$replaced/lib/${former##*/}"; done
+    former=$replaced.being-replaced replaced=
+    # Delete the markers first, so that a half-deleted environment is never put back.
+    rm -f "$former/.synapse-git" "$former/pipx_metadata.json"
     rm -rf "$former"
+}
+
+# Adds the optional packages of the environment that was set aside to $extra, so that the new one has them too.
+keep_extras() {
+    [ -n "$replaced" ] || return 0
+    for package in "$replaced.being-replaced"/lib/python3.*/site-packages/*; do
+        case ${package##*/} in
+        psycopg) extra=${extra:+$extra,}team ;;
+        mcp) extra=${extra:+$extra,}mcp ;;
+        esac
+    done
 }
 
 # make_environment DIR: creates a virtual environment in DIR, unless a complete and working one is already there.
@@ -254,7 +273,7 @@ remove_help() {
     "$environment/bin/python" -I -B -c 'import os, sys
 sys.path.insert(0, sys.argv[1])
 from synapse_git.cli.admin import help_files
-help_files.uninstall(os.environ)' "$checkout" 2>/dev/null ||
+help_files.uninstall(os.environ)' "$checkout" 2>/dev/null || [ ! -e "${home%/*}/man/man1/synapse-git.1" ] ||
         step "could NOT remove the manual page and completion. Install again, then run './install.sh --uninstall'"
 }
 
@@ -280,12 +299,13 @@ install_program() {
     mkdir -p "$bin"
     rm -f "$home.uninstalled" "$environment.uninstalled"
     set_aside_if_outdated "$environment"
+    keep_extras
     if [ "$by" = pipx ]; then
-        PIPX_BIN_DIR=$bin with_progress pipx install --force --python "$python" "$checkout$extra"
+        PIPX_BIN_DIR=$bin with_progress pipx install --force --python "$python" "$checkout${extra:+[$extra]}"
     else
         mkdir -p "$home"
         make_environment "$environment"
-        install_into "$environment" whole "$checkout$extra"
+        install_into "$environment" whole "$checkout${extra:+[$extra]}"
     fi
     finish_replacement
     quietly "$environment/bin/python" -I -m compileall -q -j 0 "$environment/lib"
@@ -500,7 +520,7 @@ trap 'exit 143' TERM HUP
 
 case ${1-} in
 '' | --team)
-    if [ -n "${1-}" ]; then extra='[team]'; fi
+    if [ -n "${1-}" ]; then extra=team; fi
     install_program
     # Run `doctor` in /, so that it checks the program and not this repository. Its findings do not fail the installation.
     (cd / && "$bin/synapse-git" doctor) || step "synapse-git is installed, but 'synapse-git doctor' found the problems above"

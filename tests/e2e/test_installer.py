@@ -155,9 +155,13 @@ def test_an_environment_with_an_older_python_is_replaced_and_its_hooks_keep_work
     assert newcomer.run("./install.sh").code == 1
     assert named_by_hooks.exists() and newcomer.done(environment / "bin/python") == "True\n"
 
-    _stub(newcomer, "uv", offline_uv)
+    # A killed run leaves the old environment set aside. That one has the PostgreSQL driver, which must be kept.
+    (named_by_hooks.parents[1] / "psycopg").mkdir()
+    environment.rename(environment.with_suffix(".being-replaced"))
+    _stub(newcomer, "uv", 'echo "$@" >>"$HOME/asked"' + offline_uv.replace("clone=$6", "clone=${6%[[]*}"))
     assert "older than 3.15" in newcomer.done("./install.sh", timeout_s=300)
-    assert named_by_hooks.exists() and not environment.with_suffix(".old").exists()
+    assert (newcomer.home / "asked").read_text().endswith("clone[team]\n")
+    assert named_by_hooks.exists() and not environment.with_suffix(".being-replaced").exists()
     assert "synapse-git" in newcomer.done(program, "--version")
 
 
