@@ -102,7 +102,8 @@ def test_a_fault_at_any_write_or_sync_loses_nothing(tmp_path: Path) -> None:
 @long_only
 def test_the_check_catches_a_hub_that_ignores_disk_errors(tmp_path: Path) -> None:
     """Such a hub acknowledges changes that never reached the disk."""
+    # SQLite calls `fdatasync` or `fsync`, depending on how it was built.
+    syncs = [fault for fault in all_faults(tmp_path) if fault.call.endswith("sync") and fault.kind == "EIO"]
     with tree.copy(broken.IGNORES_FAILED_APPENDS) as root:
-        syncs = [Fault("fdatasync", nth, "EIO") for nth in (4, 5, 6)]
-        found = [problems_after(fault, tmp_path / str(fault.nth), root) for fault in syncs]
-    assert any(found)
+        found = (problems_after(fault, tmp_path / str(number), root) for number, fault in enumerate(syncs))
+        assert any("no restart" not in problem and "ended with" not in problem for one in found for problem in one)
