@@ -38,6 +38,8 @@ class Clock:
             "LD_PRELOAD": library(),
             "FAKETIME_TIMESTAMP_FILE": str(self._file),
             "FAKETIME_NO_CACHE": "1",
+            # Setting a real clock changes no file's time. If it did, the hub would take itself for upgraded.
+            "NO_FAKE_STAT": "1",
             "FAKETIME_DONT_FAKE_MONOTONIC": "0" if every else "1",
             # This converts the deadlines of timed waits. With a real monotonic clock it makes them expire at once:
             # threads then spin for the GIL, and a request takes seconds.
