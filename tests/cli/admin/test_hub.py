@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import os
 import signal
-import socket
 import subprocess
+import sys
 from pathlib import Path
 
 from tests.support.box import PROGRAMS, Box
@@ -100,23 +100,28 @@ def test_restart_starts_a_hub_or_replaces_it_and_keeps_the_claims(box: Box) -> N
     assert [claim["task_id"] for claim in box.synapse("status", "--json").json()["claims"]] == ["t"]
 
 
+_SILENT_LISTENER = """
+import os, signal, socket, sys
+listener = socket.socket(socket.AF_UNIX)
+listener.bind(sys.argv[1])
+os.chmod(sys.argv[1], 0o600)
+listener.listen()
+signal.pause()
+"""
+
+
 def test_stop_ends_a_hub_that_hangs(box: Box) -> None:
     """The process behind the socket never answers, so `hub stop` has to get its PID from the kernel."""
     box.state.mkdir(parents=True, mode=0o700)
     path = os.path.join(box.env["XDG_RUNTIME_DIR"], "hung.sock")
     (box.state / "address").write_text(path + "\n")
-    child = os.fork()
-    if child == 0:
-        listener = socket.socket(socket.AF_UNIX)
-        listener.bind(path)
-        os.chmod(path, 0o600)
-        listener.listen()
-        signal.pause()
-        os._exit(0)
+    child = subprocess.Popen([sys.executable, "-c", _SILENT_LISTENER, path])
     try:
         until(box.hub_pid)
         ended = box.synapse("hub", "stop")
         assert ended.code == 0
-        assert f"pid {child}" in ended.out
+        assert f"pid {child.pid}" in ended.out
+        assert child.wait(10) < 0
     finally:
-        assert os.WIFSIGNALED(os.waitpid(child, 0)[1])
+        child.kill()
+        child.wait()
