@@ -214,7 +214,7 @@ def forge(session: nox.Session) -> None:
 @nox.session
 def bench(session: nox.Session) -> None:
     """Print each benchmark beside its baseline and its limit. Needs a quiet machine."""
-    session.install(".")
+    session.install(".", "pytest")  # the helpers that install an earlier release import pytest
     session.run("python", "-m", "tests.bench", *session.posargs)
 
 
