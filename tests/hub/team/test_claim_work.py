@@ -11,7 +11,7 @@ from synapse_hub.service.team.claim_work import end_as_merged, send_report
 from tests.hub.services import take
 from tests.hub.team.hosts import PROMPTLY_S, Host, join, origin, start_team
 from tests.hub.team.two_hubs import NAMESPACE, pair
-from tests.support.releases import RELEASES, Installation
+from tests.support.releases import OLDEST_PEER, Installation
 from tests.support.waiting import until
 
 KEY = (NAMESPACE, "login")
@@ -177,7 +177,7 @@ def test_a_merge_does_not_end_a_plain_claim(hubs):
 def releases(box, tmp_path):
     """A host with the last release, and one with this release. Neither is in a team yet."""
     with Host(tmp_path, "old") as old, Host(tmp_path, "new") as new:
-        Installation(tmp_path / "program", RELEASES[-1]).activate(old)
+        Installation(tmp_path / "program", OLDEST_PEER).activate(old)
         upstream = origin(box)
         for host in (old, new):
             host.clone(upstream)
