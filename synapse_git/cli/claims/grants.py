@@ -48,9 +48,16 @@ def check_protection(context: Context, granted: ClaimReply, *, mentions_reach: b
             rivals = _holders_in_other_worktrees(context, granted["owner"], claiming.paths_of(granted), "also holds")
             notes += rivals
             if mentions_reach and not rivals and _has_other_worktrees(context):
-                notes.append("this claim counts only in this worktree. For all worktrees, release it and use --shared")
+                notes.append(_reach(context, granted))
         for note in notes:
             output.message(f"note: {note}")
+
+
+def _reach(context: Context, granted: ClaimReply) -> str:
+    """Say whom a new plain claim stops in other worktrees."""
+    if granted["paths"] and granted["owner"] == agent_names.person(context.env):
+        return "in other worktrees, this claim stops only your agents. To stop everybody, release it and use --shared"
+    return "this claim counts only in this worktree. For all worktrees, release it and use --shared"
 
 
 def _has_other_worktrees(context: Context) -> bool:
@@ -150,11 +157,14 @@ def _holders_in_other_worktrees(context: Context, agent: str, paths: Sequence[st
             continue
         files = output.listed(path_display.spelling().all(common))
         location = worktree_setup.root_of(context, other["worktree"]) or "another worktree"
-        notes.append(f"{texts.safe(other['owner'])} {verb} {files}, in {location}")
+        notes.append(f"{texts.safe(other['owner'])} {verb} {files}, in {location}{texts.quoted_note(other['note'])}")
         if len(notes) == _MAX_NAMED_HOLDERS:
             break
     if notes:
-        notes[-1] += ". A claim counts only in its own worktree. To take turns, each of you must claim with --shared"
+        notes.append(
+            "a claim counts only in its own worktree, but the user's claim makes agents ask in all of them. "
+            "To take turns, each of you must claim with --shared"
+        )
     return notes
 
 

@@ -26,11 +26,13 @@ def test_claim_suggests_shared_if_there_is_another_worktree(box, repo):
     box.done("git", "worktree", "add", "-q", str(linked))
     for cwd in (repo, linked):
         said = box.synapse("claim", "src/a.py", cwd=cwd).err
+        assert "stops only your agents" in said and "--shared" in said
+        said = box.synapse("claim", "src/c.py", agent="ben", cwd=cwd).err
         assert "counts only in this worktree" in said and "--shared" in said
     for line in ("claim --shared src/b.py", "claim --name issue-1", "run docs -- true"):
         assert box.synapse(*line.split(), agent="ana", cwd=linked).err.count("only in this worktree") == 0
     shutil.rmtree(linked)
-    assert box.synapse("claim", "docs").err == ""
+    assert "--shared" not in box.synapse("claim", "docs").err
 
 
 def test_the_users_shared_claim_blocks_an_agent_in_another_worktree(box, repo):

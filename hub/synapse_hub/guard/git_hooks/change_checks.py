@@ -189,10 +189,11 @@ class ChangeChecks:
 
     def _about_persons_claims(self, hook: HookCall, change: ProposedChange) -> list[Finding]:
         """Return the questions that the user must approve before an agent changes files that the user has claimed."""
-        if not self._guard.sessions.has_tool_hooks(change.author):
+        if change.author.person:
             return []
         here = change.here
-        items = self._guard.claims.persons.questions(change.author.name, here, in_tree(change.changed.paths, here))
+        paths, written = in_tree(change.changed.paths, here), in_tree(change.edited, here)
+        items = self._guard.claims.persons.questions(change.author.name, here, paths, written=written)
         if not items:
             return []
         operation = git_operation.under_way(here.git_dir, hook.name, hook.pid)

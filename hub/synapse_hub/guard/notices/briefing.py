@@ -106,7 +106,7 @@ class Briefing:
             self._notices.say(agent, "\n".join(self._listing(agent, home, [*new.values()])), new)
 
     def _claims_of_others(self, agent: str, home: Checkout) -> Iterator[Claim]:
-        """Yield the claims that were taken in ``home``, and the explicit ones that count in its whole project.
+        """Yield the claims that were taken in ``home``, the user's, and the explicit ones that count in all worktrees.
 
         Leave out those under which the agent may work: its own, those of the agents and runs that have started it, and
         those that it would inherit.
@@ -114,6 +114,7 @@ class Briefing:
         machine, starters = self._services.claims, self._sessions.actors.starters(agent)
         claims = {claim.key: claim for claim in machine.in_worktree(home.tree())}
         claims |= {claim.key: claim for claim in machine.of_all_machines(home.namespace()) if _is_explicit(claim)}
+        claims |= {claim.key: claim for claim in self._claims.persons.in_other_worktrees(home)}
         for claim in inheritance.inheritable(self._services, self._sessions, agent, home):
             claims.pop(claim.key, None)
         for claim in claims.values():
