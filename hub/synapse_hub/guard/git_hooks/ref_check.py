@@ -55,6 +55,9 @@ class RefCheck:
             moved_checkout = here
             if not os.path.samefile(update.git_dir, here.git_dir):
                 moved_checkout = self._guard.checkouts.opened(checkout.beside(here, update.git_dir, call.git_env()))
+            # The HEAD of a bare repository names a branch too, but a push to that branch changes nobody's files.
+            if moved_checkout.root == moved_checkout.common_dir:
+                continue
             author = authors.of_git_hook(call, here, self._guard.sessions.env)
             # A checkout that has neither a worktree id nor a project name has no claims to check against.
             if not moved_checkout.tree() and not moved_checkout.namespace():
