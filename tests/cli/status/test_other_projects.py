@@ -30,3 +30,20 @@ def test_an_agent_reads_no_notes_on_another_projects_task(box, repo):
     assert "a.py" in text and "Acme" not in text
     assert "Fix footer" in agent.run("synapse-git status footer").text
     assert "Acme" in box.synapse("status", "billing").out
+
+
+def test_an_agents_log_stays_in_its_project(box, repo):
+    other = box.init("../elsewhere")
+    box.done("synapse-git", "install", cwd=other)
+    box.done("synapse-git", "claim", "a.py", "-t", "local", "--note", "Cancel Acme", cwd=other)
+    box.done("synapse-git", "checkpoint", "-t", "local", "--data", "Acme is next", cwd=other)
+    box.done("synapse-git", "note", "add", "-t", "local", "Call Acme", cwd=other)
+    box.done("synapse-git", "resource", "offer", "database", "--note", "Copy of Acme", cwd=other)
+    SimulatedAgent.started(box, other).run("git commit -q --allow-empty -m 'Bill Acme'")
+    box.done("synapse-git", "claim", "c.py", "-t", "own", "--note", "Fix footer")
+    agent = SimulatedAgent.started(box)
+    for options in ("--all", "--json", "--json -n 50", "--all -v", "-C /", "-C / --json"):
+        text = agent.run(f"synapse-git log {options}").text
+        assert "Acme" not in text and "elsewhere" not in text, options
+        assert ("Fix footer" in text) == ("-C" not in options), options
+        assert "Cancel Acme" in box.synapse("log", *options.split()).out
