@@ -11,7 +11,7 @@ from enum import IntEnum
 from functools import cache
 from typing import NamedTuple
 
-from synapse_git.base import package_managers
+from synapse_git.base import package_managers, path_patterns
 from synapse_git.history.storage.selection import Patterns
 from synapse_git.repo import git_config, guard_settings
 from synapse_git.repo.checkout import Checkout
@@ -89,11 +89,16 @@ def read(here: Checkout) -> Sharing:
     # A list that has only exceptions allows sharing in all other files.
     if limit is not None and all(value.startswith("!") for value in limit) and limit:
         limit = ("*", *limit)
-    return Sharing(parse(["true", *values]), None if limit is None else parse(limit), policy.auto_claim)
+    return Sharing(
+        parse(["true", *values], here.outer.root), None if limit is None else parse(limit), policy.auto_claim
+    )
 
 
-def parse(values: Iterable[str]) -> tuple[Rule, ...]:
-    """Turn the values of the setting into rules. A value may list several patterns, separated by commas or spaces."""
+def parse(values: Iterable[str], root: str = "") -> tuple[Rule, ...]:
+    """Turn the values of the setting into rules. A value may list several patterns, separated by commas or spaces.
+
+    A pattern may be an absolute path in the checkout at ``root``.
+    """
     rules: list[Rule] = []
     for value in map(str.strip, values):
         if value.lower() in _OFF:
@@ -103,7 +108,7 @@ def parse(values: Iterable[str]) -> tuple[Rule, ...]:
         else:
             # Keep the whole value as a pattern too, because it may be one file name that contains a space.
             words = dict.fromkeys([value, *re.split(r"[\s,]+", value)])
-            rules += map(_rule, words)
+            rules += map(_rule, path_patterns.with_anchored(words, root))
     return tuple(rules)
 
 

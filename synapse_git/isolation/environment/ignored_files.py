@@ -7,6 +7,7 @@ files, such as build output, are not copied. Start at `environment`.
 
 from __future__ import annotations
 
+import codecs
 import os
 import stat
 from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
@@ -14,7 +15,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git.agents import programs
-from synapse_git.base import content_kinds, files, layout, path_lists, repo_paths
+from synapse_git.base import content_kinds, files, layout, path_lists, path_patterns, repo_paths
 from synapse_git.history.storage import selection
 from synapse_git.history.storage.selection import Patterns, RecordingRules
 from synapse_git.isolation.files import databases
@@ -199,8 +200,13 @@ def _link_trees(root: str, ignored: Iterable[str]) -> Iterator[str]:
 
 def listed_for_copies(root: str) -> list[str]:
     """List the untracked files, ignored or not, that `INCLUDE_FILE` matches. Raises: CheckoutError."""
-    has_file = os.path.isfile(f"{root}/{INCLUDE_FILE}")
-    return _paths(_untracked(root, f"--exclude-from={INCLUDE_FILE}")) if has_file else []
+    text = os.fsdecode(files.read_or_empty(f"{root}/{INCLUDE_FILE}").removeprefix(codecs.BOM_UTF8))
+    # Git matches nothing with `./data/`. So it gets each pattern as an option, in a form that it understands.
+    patterns = [
+        line.rstrip() for line in text.split("\n") if line.strip() and not line.startswith("#") and "\0" not in line
+    ]
+    options = [f"--exclude={pattern}" for pattern in path_patterns.with_anchored(patterns, root)]
+    return _paths(_untracked(root, *options)) if options else []
 
 
 def _small_files(root: str, ignored: Iterable[str]) -> Iterator[str]:
