@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import os
+from contextlib import suppress
 
 from synapse_git.base import repo_paths
 from synapse_git.landing.destinations.network import Network
@@ -13,7 +14,7 @@ from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import LandContext
 from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.landing.stages.destination import Candidate
-from synapse_git.repo import git, temporary_worktrees
+from synapse_git.repo import git, push_marks, temporary_worktrees
 from synapse_git.repo.checkout import Checkout
 
 
@@ -35,6 +36,9 @@ def push(invocation: LandContext, candidate: Candidate, target: Target) -> list[
     output = [*steps.last_lines(io.BytesIO(done.printed)), *done.errors]
     if done.ok:
         return output
+    # The hook has marked the branch as pushed. With that mark, the next `land --pr --all` would take it for withdrawn.
+    with suppress(OSError):
+        push_marks.path(invocation.checkout.common_dir, target.branch, candidate.commit).unlink()
     if any("(stale info)" in line for line in done.errors):
         raise NotLanded(Reason.REMOTE, f"somebody has pushed to {shown} meanwhile", "Land again")
     detail = f"Git could not push it to {shown}"

@@ -93,6 +93,39 @@ def test_a_merged_branch_of_an_agent_that_has_moved_on_needs_no_approval(box):
     assert "feature" in published(box)
 
 
+@pytest.fixture
+def busy_ana(ana):
+    ana.event("UserPromptSubmit", prompt="now explain the cart")
+    return ana
+
+
+@pytest.mark.parametrize(
+    ("start", "update"), [("main", "true"), ("origin/main", "git merge -q main"), ("origin/main", "git rebase -q main")]
+)
+def test_a_commit_on_main_stays_held_back_in_another_worktree(box, busy_ana, start, update):
+    box.done("git", "worktree", "add", "-q", "--no-track", "-b", "fix", "../fix", start)
+    ben = commits(SimulatedAgent.started(box, box.cwd.parent / "fix"), "fix")
+    ben.run(update)
+    assert ASKED in ben.run("git push -q origin fix", check=False).text
+    assert "experiment" not in published(box)
+
+
+@pytest.mark.parametrize("command", ["git push origin feature", "git push --all", "git push origin feature:main"])
+def test_an_unmerged_commit_of_a_linked_worktree_stays_held_back(box, command):
+    box.done("git", "worktree", "add", "-q", "../feature")
+    ana = commits(SimulatedAgent.started(box, box.cwd.parent / "feature"), "feature")
+    ana.event("Stop")
+    ana.event("UserPromptSubmit", prompt="now explain the cart")
+    assert ASKED in SimulatedAgent.started(box).run(command, check=False).text
+    assert "feature" not in published(box)
+
+
+def test_a_worktree_without_the_held_back_commit_pushes_freely(box, busy_ana):
+    box.done("git", "worktree", "add", "-q", "--no-track", "-b", "fix", "../fix", "origin/main")
+    commits(SimulatedAgent.started(box, box.cwd.parent / "fix"), "fix").run("git push -q origin fix")
+    assert "fix" in published(box) and "experiment" not in published(box)
+
+
 def test_an_earlier_sessions_commit_and_the_users_need_no_approval(box, ana):
     ana.exit()
     box.done("git", "commit", "-q", "--allow-empty", "-m", "mine")
