@@ -44,8 +44,12 @@ def test_a_branch_from_main_names_nothing(box, ana):
     assert TOLD not in pushes(SimulatedAgent.started(box), "footer", "main")
 
 
-def test_a_merged_commit_and_the_users_are_not_named(box, ana):
+def test_a_merged_commit_is_not_named(box, ana):
     box.done("git", "push", "-q", "origin", "basket:main")
+    assert TOLD not in pushes(SimulatedAgent.started(box), "footer")
+
+
+def test_the_users_commit_is_not_named(box):
     box.done("git", "commit", "-q", "--allow-empty", "-m", "mine")
     assert TOLD not in pushes(SimulatedAgent.started(box), "footer")
 
