@@ -17,8 +17,8 @@ from synapse_git.base import files, hub_process, layout, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.layout import is_ours as is_ours
 from synapse_git.base.layout import root_around as root_around
-from synapse_git.repo import checkout_ids, git, git_config, refs
-from synapse_git.repo.settings import NAMESPACE, boolean
+from synapse_git.repo import checkout_ids, git, git_config, refs, team_memory
+from synapse_git.repo.settings import NAMESPACE, TEAM_STAY, boolean
 
 _MAX_RECORD_BYTES = 8192
 _MAX_CONFIG_BYTES = 65_536
@@ -182,7 +182,7 @@ class Checkout:
     def namespace(self, *, create: bool = False) -> str:
         """Return the name of the project that claims in this checkout belong to.
 
-        This is the configured name, or else the team project that matches a remote. Without either, it is
+        This is the configured name, or else the team project that matches a remote, or last did. Without either, it is
         ``local:<repository id>``, or '' if the repository has no id yet.
 
         Raises: CheckoutError, if the remotes belong to several projects.
@@ -213,6 +213,11 @@ class Checkout:
         if configured := self.settings.get(NAMESPACE.key):
             return next((project for project in projects if project.namespace == configured), None)
         urls = set(map(canonical, self.remotes())) if projects else set()
+        if shared_urls := urls & {canonical(url) for project in projects for url in project.remotes}:
+            team_memory.remember(self.outer.common_dir, min(shared_urls))
+        elif projects and TEAM_STAY.is_on(self.settings):
+            # The remote's URL may have changed because the project was renamed. Colleagues' claims still count then.
+            urls = {team_memory.recall(self.outer.common_dir)}
         matching = [project for project in projects if not urls.isdisjoint(map(canonical, project.remotes))]
         if len(matching) > 1:
             names = " and ".join(project.namespace for project in matching)

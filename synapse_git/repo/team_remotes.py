@@ -5,8 +5,11 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
+from synapse_git.base import texts
+from synapse_git.repo import team_memory
 from synapse_git.repo.checkout import Checkout, canonical
 from synapse_git.repo.mainlines import Mainlines
+from synapse_git.repo.settings import NAMESPACE, TEAM_STAY
 
 
 def names(here: Checkout, lines: Mainlines) -> list[str]:
@@ -18,6 +21,19 @@ def names(here: Checkout, lines: Mainlines) -> list[str]:
     matching = [name for name in (*usual, *lines.remotes) if addresses(here, here.remotes(name)) & teams_urls]
     # A clone that joined by `synapse.namespace` knows the remote by another URL, such as an ssh alias.
     return [*dict.fromkeys(matching)] or usual
+
+
+def tell_of_changed_url(here: Checkout) -> list[str]:
+    """Return a note for the user if the clone is in its team only by an earlier URL. It is returned only once.
+
+    Raises: CheckoutError.
+    """
+    project, url = here.project(), team_memory.recall(here.outer.common_dir)
+    has_changed = not here.settings.get(NAMESPACE.key) and url not in map(canonical, here.remotes())
+    if not (project and has_changed and team_memory.remember(here.outer.common_dir, url, is_told=True)):
+        return []
+    stays = f"this clone stays in the team {project.namespace}, although its remote is no longer {texts.safe(url)}"
+    return [f"{stays}. If it is another project now: git config {TEAM_STAY.key} false"]
 
 
 def addresses(here: Checkout, urls: Sequence[str]) -> set[str]:

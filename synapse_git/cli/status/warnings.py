@@ -16,7 +16,7 @@ from synapse_git.cli.common import other_hosts
 from synapse_git.cli.common.context import Context
 from synapse_git.history.storage import location
 from synapse_git.landing.model import results as landing_results
-from synapse_git.repo import checkout, guard_settings, orphaned_worktrees, withheld_drivers
+from synapse_git.repo import checkout, guard_settings, orphaned_worktrees, team_remotes, withheld_drivers
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views import backlog, marks
 from synapse_git.views.reader import Reader
@@ -77,6 +77,8 @@ def _add_teams(warnings: Warnings, context: Context, here: Checkout | None) -> N
     """
     if not checkout.read_projects(hub_process.state_dir(context.hub)) or (here and not here.project()):
         return
+    if here and not context.json and not agent_names.by_agent(context.env):
+        warnings.other.extend(team_remotes.tell_of_changed_url(here))
     for team in other_hosts.team_status(context).namespaces:
         if team.problem and (here is None or team.namespace == here.namespace()):
             warnings.other.append(other_hosts.describe_problem(team.problem))

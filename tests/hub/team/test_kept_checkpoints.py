@@ -123,3 +123,27 @@ def test_a_checkpoint_moves_to_an_owner_of_the_last_release(box, tmp_path):
         member.done("synapse-git", "claim", "-t", "mailing", "NEWS", agent="ben")
         leave(member)
         assert resumed_at(member) == 500
+
+
+@pytest.mark.parametrize("words", [("hub", "stop"), ("team", "remove", NAMESPACE, "b")], ids=["away", "removed"])
+def test_a_member_keeps_its_checkpoints_without_the_owner(team, words):
+    """That holds for a failed task and for a held one, also after a restart. A finished task leaves none."""
+    owner, member = team
+    fail_at(member, 500)
+    member.done("synapse-git", "run", "-t", "done", "docs", "--", "synapse-git", "checkpoint", "--data", "1")
+    member.done("synapse-git", "claim", "-t", "login", "src", agent="ben")
+    member.done("synapse-git", "checkpoint", "--data", "7", agent="ben")
+    member.stop_hub()
+    owner.done("synapse-git", *words)
+    leave(member)
+    assert resumed_at(member) == 500
+    assert member.synapse("checkpoint", "--show", "-t", "login").json() == 7
+    assert member.synapse("run", "-t", "done", "docs", "--", "synapse-git", "checkpoint", "--show").json() is None
+
+
+def test_a_members_copy_never_revives_a_finished_task(team):
+    owner, member = team
+    fail_at(member, 500)
+    owner.done("synapse-git", *RUN, "true")
+    assert join(member, *invite(owner)).code == 0
+    assert resumed_at(owner) is None

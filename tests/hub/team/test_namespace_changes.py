@@ -153,6 +153,8 @@ def test_claims_outlast_joining_a_restore_and_a_changed_remote(hosts, tmp_path):
     until(lambda: b.synapse("renew", "-t", "name", agent="ana").code == 0, PATIENCE_S)
     machine.check_held(a)
     b.done("git", "remote", "set-url", "origin", tmp_path / "moved.git")
+    machine.check_held(a)
+    b.done("git", "config", "synapse.team.stay", "false")
     machine.check_held()
     assert f"no longer belongs to {NAMESPACE}" in b.synapse("inbox", agent="ana").out
     machine.finish()

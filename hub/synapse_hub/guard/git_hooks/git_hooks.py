@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from synapse_git.agents import agent_names
 from synapse_git.base.errors import AnotherHub, SynapseError
+from synapse_git.repo import team_remotes
 from synapse_git.repo.checkout import Checkout
 from synapse_hub import asking_call
 from synapse_hub.guard.denial import Denied
@@ -60,9 +61,15 @@ class GitHooks:
 
     def answer(self, call: HookCall) -> str:
         """Run the checks for a hook, and return the text of the answer."""
+        # Each of these notes is made only once, so the user must get it whether or not the change is refused.
+        notes: list[str] = []
+        verdict = self._verdict(call, notes)
+        return "\n".join([verdict, *(f"synapse-git: note: {note}" for note in notes)])
+
+    def _verdict(self, call: HookCall, notes: list[str]) -> str:
         try:
             with asking_call.using_finder(asking_call.by_process(call.pid)):
-                remarks = self._run_checks(call)
+                remarks = self._run_checks(call, notes)
         except Denied as denied:
             previous, self.last_refusal = self.last_refusal, (call.pid, str(denied))
             # Git runs both the configured hook and the one in the hooks directory. Print the refusal only once.
@@ -80,8 +87,11 @@ class GitHooks:
         self._last_remarks = call.pid, remarks
         return "\n".join(["ok", *(f"synapse-git: {line}" for line in remarks)])
 
-    def _run_checks(self, call: HookCall) -> list[str]:
-        """Check what Git is about to do, and return the remarks for the author. Raises: Denied, SynapseError."""
+    def _run_checks(self, call: HookCall, notes: list[str]) -> list[str]:
+        """Check what Git is about to do, and return the remarks for the author. Add any notes to ``notes``.
+
+        Raises: Denied, SynapseError.
+        """
         self._on_hook(call.directory)
         if call.name == "pre-push":
             return [remark for check_push in self._checks.push for remark in check_push(call)]
@@ -89,6 +99,8 @@ class GitHooks:
             return self._checks.ref_update(call)
         here = self._checkout_of(call)
         author = authors.of_git_hook(call, here, self._state_env)
+        if author.person:
+            notes += team_remotes.tell_of_changed_url(here)
         remarks = []
         for check in self._checks.commit:
             remarks += check(call, author, here)

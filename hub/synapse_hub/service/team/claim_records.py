@@ -128,7 +128,7 @@ def read(directory: str) -> Sequence[ClaimRecord]:
     return stored.records if stored else ()
 
 
-def write(directory: str, records: Iterable[ClaimRecord]) -> None:
-    """Replace the file. A failure is logged."""
+def write(directory: str, records: Iterable[ClaimRecord]) -> bool:
+    """Replace the file. After a failure, log it and return false."""
     kept = [replace(record, claim=replace(record.claim, checkpoint=None)) for record in records]
-    saved_files.write(f"{directory}/{FILE}", _Stored(saved_files.FORMAT, kept) if kept else None)
+    return saved_files.write(f"{directory}/{FILE}", _Stored(saved_files.FORMAT, kept) if kept else None)

@@ -391,9 +391,10 @@ class MachineClaims:
 
     async def _save(self) -> None:
         async with self._saving:
-            if self._team.directory and self._saved != self._records:
-                self._saved = self._records
-                await asyncio.to_thread(claim_records.write, self._team.directory, self._saved.values())
+            records = self._records
+            is_due = self._team.directory and self._saved != records
+            if is_due and await asyncio.to_thread(claim_records.write, self._team.directory, records.values()):
+                self._saved = records
 
 
 def _part_in(record: ClaimRecord, worktree: str) -> Claim | None:

@@ -38,8 +38,11 @@ def read[Contents: Stored](path: str, kind: type[Contents]) -> Contents | None:
     return stored
 
 
-def write(path: str, stored: Stored | None) -> None:
-    """Replace the file with one that only the user can read, or remove it for None. A failure is logged."""
+def write(path: str, stored: Stored | None) -> bool:
+    """Replace the file with one that only the user can read, or remove it for None.
+
+    After a failure, as on a full disk, log it and return false. The caller must then try again later.
+    """
     try:
         if stored:
             files.write(path, msgspec.json.encode(stored), 0o600)
@@ -47,3 +50,5 @@ def write(path: str, stored: Stored | None) -> None:
             files.remove(path)
     except OSError as error:
         log.warning("%s cannot be written: %s", path, error)
+        return False
+    return True

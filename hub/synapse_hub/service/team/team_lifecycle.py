@@ -16,17 +16,16 @@ from synapse_git.base import texts
 from synapse_git.protocol.teams import LeaveReply, Removed, Started
 from synapse_git.repo.checkout import canonical
 from synapse_hub import hub_config
-from synapse_hub.core.claim import peer_of
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import NamespaceFreed, OwnershipSettled
 from synapse_hub.core.handover import KeepCheckpoint, holdings_of
 from synapse_hub.core.refusals import Refusal, Rejected
 from synapse_hub.hub_config import HubFile, ListenAddress, Namespace
-from synapse_hub.peers import dismissal, joining
+from synapse_hub.peers import checkpoint_copies, dismissal, joining
 from synapse_hub.peers.joining import OpenForPeers, TeamInitBody, TeamInviteBody, TeamJoinBody, TeamRemoveBody
 from synapse_hub.service.services import Services
 from synapse_hub.service.team import relocation, running_commands, team_admission
-from synapse_hub.service.team.namespace_change import convert, take_away, tell_of_end
+from synapse_hub.service.team.namespace_change import convert, take_away, take_from_machine, tell_of_end
 
 
 async def init(services: Services, body: TeamInitBody, open_for_peers: OpenForPeers) -> Started:
@@ -184,6 +183,10 @@ async def leave(services: Services, namespace: str) -> LeaveReply:
         services.waiters.interrupt(namespace)
         reason = f"{me} left the team of {namespace}"
         ended = await take_away(services, held, reason)
+        copies = await checkpoint_copies.take(services.hub, namespace)
+        lacks_checkpoints = not rival_owners and any(sent is None for _, sent in answers)
+        if lacks_checkpoints:
+            checkpoints = copies | checkpoints
         for task, data in checkpoints.items():
             await services.transact(KeepCheckpoint(namespace=namespace, task_id=task, data=data))
         # A checkout may now belong to another team, whose owner is away. Its next registration tries again.
@@ -198,7 +201,7 @@ async def leave(services: Services, namespace: str) -> LeaveReply:
         told=all(is_told for is_told, _ in answers),
         ended=sorted(ended),
         id=me,
-        lacks_checkpoints=not rival_owners and any(sent is None for _, sent in answers),
+        lacks_checkpoints=lacks_checkpoints,
     )
 
 
@@ -233,10 +236,8 @@ async def remove(services: Services, namespace: str, hub: str, *, leaves: bool) 
             # Otherwise the removed hub could join again with its old token.
             revoked = await team_admission.revoke(services, namespace, services.team.peers[hub].key)
         await services.change_team(joining.without(services.team.settings, namespace, hub))
-    claims = () if was_transferred else services.hub.state.claims.values()
-    # A claim's principal is the user that it is charged to, and names the hub through which that user has connected.
-    held = [claim for claim in claims if claim.namespace == namespace and peer_of(claim.principal) == hub]
-    released = await take_away(services, held, f"{hub} left the team" if leaves else f"{hub} was removed from the team")
+    reason = f"{hub} left the team" if leaves else f"{hub} was removed from the team"
+    released = [] if was_transferred else await take_from_machine(services, namespace, hub, reason)
     if leaves:
         # The leaving hub may have asserted that it owns the namespace. Close that dispute now, since the hub cannot
         # withdraw its assertion once it has left.
