@@ -17,7 +17,7 @@ from synapse_git.base import files, hub_process, layout, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.layout import is_ours as is_ours
 from synapse_git.base.layout import root_around as root_around
-from synapse_git.repo import checkout_ids, git, git_config, refs, team_memory
+from synapse_git.repo import checkout_ids, git, git_config, refs
 from synapse_git.repo.settings import NAMESPACE, TEAM_STAY, boolean
 
 _MAX_RECORD_BYTES = 8192
@@ -214,10 +214,10 @@ class Checkout:
             return next((project for project in projects if project.namespace == configured), None)
         urls = set(map(canonical, self.remotes())) if projects else set()
         if shared_urls := urls & {canonical(url) for project in projects for url in project.remotes}:
-            team_memory.remember(self.outer.common_dir, min(shared_urls))
+            checkout_ids.remember_team_url(self.outer.common_dir, min(shared_urls))
         elif projects and TEAM_STAY.is_on(self.settings):
             # The remote's URL may have changed because the project was renamed. Colleagues' claims still count then.
-            urls = {team_memory.recall(self.outer.common_dir)}
+            urls = {checkout_ids.recall_team_url(self.outer.common_dir)}
         matching = [project for project in projects if not urls.isdisjoint(map(canonical, project.remotes))]
         if len(matching) > 1:
             names = " and ".join(project.namespace for project in matching)

@@ -1,4 +1,4 @@
-"""Store a checkout's id in its git dir, and record which hub grants the repository's claims.
+"""Store a checkout's id in its git dir, and record the repository's hub and team.
 
 A claim is an agent's reservation of files, and the hub is our background server. Claims refer to a checkout only by its
 id. If the id were lost, all files would silently look unclaimed. So each record is stored twice, in ``synapse/NAME``
@@ -27,6 +27,8 @@ HUB = "hub"
 """The name of the record that says which hub grants the repository's claims."""
 LATER_HUBS = "later-hubs"
 """The record of further hubs, added where the first is not visible, as in a container."""
+TEAM = "team-1"
+"""The record of the URL by which the repository was matched to its team. It has only one copy."""
 
 _LATER_FORMAT = "1"
 _MOST_SIDES = 8
@@ -181,6 +183,27 @@ def _parsed_identity(raw: bytes) -> _Identity | None:
 def _encode_identity(git_dir: str, identity: str) -> bytes:
     here = os.stat(git_dir)
     return f"{identity}\n{here.st_dev} {here.st_ino}\n".encode() + os.fsencode(git_dir)
+
+
+# ---- the team that a repository was matched to ----
+
+
+def recall_team_url(common_dir: str) -> str:
+    """Return the URL that `remember_team_url` has stored, or '' if there is none."""
+    return os.fsdecode(_read(f"{common_dir}/{FOLDER}/{TEAM}") or b"").partition("\n")[0]
+
+
+def remember_team_url(common_dir: str, url: str, *, is_told: bool = False) -> bool:
+    """Store the URL by which the repository belongs to its team. Return true if the record has changed.
+
+    The record has a URL rather than the team's name, so the clone leaves if that URL is taken out of the team.
+    ``is_told`` means that the user has heard that no remote has the URL any more.
+
+    Nothing is stored in a read-only git dir, or in one without our folder, where nothing of ours was ever used.
+    """
+    with suppress(OSError):
+        return files.write(f"{common_dir}/{FOLDER}/{TEAM}", os.fsencode(f"{url}\ntold" if is_told else url), 0o644)
+    return False
 
 
 # ---- the hub that grants a repository's claims ----

@@ -6,7 +6,7 @@ import os
 from collections.abc import Sequence
 
 from synapse_git.base import texts
-from synapse_git.repo import team_memory
+from synapse_git.repo import checkout_ids
 from synapse_git.repo.checkout import Checkout, canonical
 from synapse_git.repo.mainlines import Mainlines
 from synapse_git.repo.settings import NAMESPACE, TEAM_STAY
@@ -28,9 +28,9 @@ def tell_of_changed_url(here: Checkout) -> list[str]:
 
     Raises: CheckoutError.
     """
-    project, url = here.project(), team_memory.recall(here.outer.common_dir)
+    project, url = here.project(), checkout_ids.recall_team_url(here.outer.common_dir)
     has_changed = not here.settings.get(NAMESPACE.key) and url not in map(canonical, here.remotes())
-    if not (project and has_changed and team_memory.remember(here.outer.common_dir, url, is_told=True)):
+    if not (project and has_changed and checkout_ids.remember_team_url(here.outer.common_dir, url, is_told=True)):
         return []
     stays = f"this clone stays in the team {project.namespace}, although its remote is no longer {texts.safe(url)}"
     return [f"{stays}. If it is another project now: git config {TEAM_STAY.key} false"]

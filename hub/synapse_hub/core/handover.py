@@ -14,7 +14,7 @@ import msgspec
 
 from synapse_git.base.constants import MAX_IDEMPOTENCY_KEYS
 from synapse_hub.core.claim import Claim
-from synapse_hub.core.commands import Command
+from synapse_hub.core.commands import Command, ReleaseClaim, TaskCommand
 from synapse_hub.core.events import (
     CheckpointInherited,
     ClaimGranted,
@@ -69,6 +69,24 @@ def decide_keep(state: State, command: KeepCheckpoint, now: float) -> Outcome:
     if (command.namespace, command.task_id) in state.claims:
         return Refusal("LEASE_LIVE", f"task {command.task_id} is held, and only its holder saves its checkpoint")
     return Decided([event_from(CheckpointInherited, command, now)], {})
+
+
+def copies_of(namespace: str) -> str:
+    """Return the namespace in which a team's member keeps copies of the checkpoints that its agents have had.
+
+    A member that leaves while the owner is away cannot ask for them, and its tasks would start over. A copy is out of
+    date if a colleague has continued the task, so only `team leave` reads this namespace. Spec: INV-CR-3
+    """
+    return f"local:checkpoints:{namespace}"
+
+
+def copy_checkpoint(state: State, forwarded: TaskCommand, answer: dict[str, Any]) -> KeepCheckpoint | None:
+    """Return the command that updates a member's copy after the owner's ``answer``, or None if it is up to date."""
+    # A plain release finishes the task. Its answer still has the checkpoint, which the owner has dropped.
+    is_finished = isinstance(forwarded, ReleaseClaim) and not forwarded.force and answer.get("status") == "released"
+    data = None if is_finished else answer.get("checkpoint")
+    copy = KeepCheckpoint(namespace=copies_of(forwarded.namespace), task_id=forwarded.task_id, data=data)
+    return None if data == state.kept_checkpoint((copy.namespace, copy.task_id)) else copy
 
 
 def holdings_of(state: State, namespace: str, now: float) -> Holdings:

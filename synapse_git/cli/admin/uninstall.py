@@ -29,7 +29,7 @@ from synapse_git.isolation.alone import places as private_copies
 from synapse_git.isolation.prepare import prepared_state
 from synapse_git.landing.model import state as landing_state
 from synapse_git.merging import merged_cache, taken_sides
-from synapse_git.repo import checkout, checkout_ids, fork_points, git, lfs, setup_scope, team_memory
+from synapse_git.repo import checkout, checkout_ids, fork_points, git, lfs, setup_scope
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.setup_scope import LeftAlone
 from synapse_hooks.agents import install as agent_hooks
@@ -40,7 +40,7 @@ _IDS = ("worktree", "repository", checkout_ids.HUB, checkout_ids.LATER_HUBS)
 # The folders of the state directory that contain text from the user's prompts.
 _PROMPT_FOLDERS = ("tasks", "keys", "notices")
 _SCRATCH_FILES = (
-    team_memory.NAME,
+    checkout_ids.TEAM,
     "watching",
     "index-behind",
     prepared_state.NAME,

@@ -18,10 +18,10 @@ from synapse_git.repo.checkout import canonical
 from synapse_hub import hub_config
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import NamespaceFreed, OwnershipSettled
-from synapse_hub.core.handover import KeepCheckpoint, holdings_of
+from synapse_hub.core.handover import KeepCheckpoint, copies_of, holdings_of
 from synapse_hub.core.refusals import Refusal, Rejected
 from synapse_hub.hub_config import HubFile, ListenAddress, Namespace
-from synapse_hub.peers import checkpoint_copies, dismissal, joining
+from synapse_hub.peers import dismissal, joining
 from synapse_hub.peers.joining import OpenForPeers, TeamInitBody, TeamInviteBody, TeamJoinBody, TeamRemoveBody
 from synapse_hub.service.services import Services
 from synapse_hub.service.team import relocation, running_commands, team_admission
@@ -183,12 +183,14 @@ async def leave(services: Services, namespace: str) -> LeaveReply:
         services.waiters.interrupt(namespace)
         reason = f"{me} left the team of {namespace}"
         ended = await take_away(services, held, reason)
-        copies = await checkpoint_copies.take(services.hub, namespace)
+        copies = holdings_of(services.hub.state, copies_of(namespace), services.hub.now()).checkpoints
         lacks_checkpoints = not rival_owners and any(sent is None for _, sent in answers)
         if lacks_checkpoints:
             checkpoints = copies | checkpoints
         for task, data in checkpoints.items():
             await services.transact(KeepCheckpoint(namespace=namespace, task_id=task, data=data))
+        for task in copies:
+            await services.transact(KeepCheckpoint(namespace=copies_of(namespace), task_id=task, data=None))
         # A checkout may now belong to another team, whose owner is away. Its next registration tries again.
         with suppress(Rejected):
             await relocation.move_checkpoints(services, namespace)
