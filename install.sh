@@ -111,17 +111,25 @@ tidy() {
 
 # ---- what is needed ----
 
-# use_python PROGRAM: sets $python if that is a Python that is new enough.
+# use_python PROGRAM: sets $python if that is a Python that is new enough. It must be no alpha or beta, since the
+# dependencies' wheels are not built for those, and may crash on them.
 use_python() {
     [ -n "$1" ] || return 1
     # Use the real interpreter behind an activated environment or a version manager's shim, since those may go away.
     python=$("$1" -I -c 'import sys
-if sys.version_info >= (3, 15): print(getattr(sys, "_base_executable", "") or sys.executable)' 2>/dev/null) &&
+if sys.version_info >= (3, 15) and sys.version_info.releaselevel in ("candidate", "final"):
+    print(getattr(sys, "_base_executable", "") or sys.executable)' 2>/dev/null) &&
         [ -n "$python" ]
 }
 
 # Runs uv in /, so that it ignores any project or .python-version around the current directory.
-use_python_of_uv() { use_python "$(cd / && uv python find --system '>=3.15' 2>/dev/null </dev/null)"; }
+use_python_of_uv() {
+    # The first Python that uv finds may be the alpha of a later version.
+    for request in '>=3.15' "$fetched_python"; do
+        if use_python "$(cd / && uv python find --system "$request" 2>/dev/null </dev/null)"; then return 0; fi
+    done
+    return 1
+}
 
 find_python() {
     for name in "${PYTHON:-}" python3 python3.15 python; do
@@ -132,10 +140,11 @@ find_python() {
         step "no Python 3.15 or newer was found; uv fetches Python $fetched_python"
         # Without this variable uv would put that Python on the user's PATH as well.
         UV_PYTHON_INSTALL_BIN=0 uv python install "$fetched_python" </dev/null ||
-            fail "uv could not fetch Python. Check the network, or name one: PYTHON=/path/to/python3 ./install.sh"
+            fail "uv could not fetch Python. Check the network, run 'uv self update', or name one: PYTHON=/path/to/python3 ./install.sh"
         if use_python_of_uv; then return 0; fi
+        fail "uv has only an alpha or beta of Python $fetched_python. Run this again after: uv self update && uv python upgrade $fetched_python"
     fi
-    fail "no Python 3.15 or newer was found. Install one, or uv, or name it: PYTHON=/path/to/python3 ./install.sh"
+    fail "no Python 3.15 or newer was found; an alpha or beta does not count. Install one, or uv, or name it: PYTHON=/path/to/python3 ./install.sh"
 }
 
 check_git() {
@@ -158,16 +167,18 @@ marked() { cat "$1/.synapse-git" 2>/dev/null || true; }
 # Succeeds if the interpreter's pip can install into other environments. That saves five seconds for installing pip there.
 has_pip() { "$python" -I -c 'import pip; assert int(pip.__version__.split(".")[0]) >= 23' 2>/dev/null; }
 
-# set_aside_if_outdated DIR: moves the environment in DIR away if its Python is too old, so that a new one is made there.
+# set_aside_if_outdated DIR: moves the environment in DIR away if its Python is too old, or is an alpha or beta. A new
+# one is then made there.
 set_aside_if_outdated() {
     # An earlier run was killed before it had finished the replacement. Start again from the old environment.
     if [ -n "$(marked "$1.being-replaced")" ] || [ -e "$1.being-replaced/pipx_metadata.json" ]; then
         rm -rf "$1"
         mv "$1.being-replaced" "$1"
     fi
-    [ "$("$1/bin/python" -I -c 'import sys; print(sys.version_info < (3, 15))' 2>/dev/null)" = True ] || return 0
+    is_outdated='import sys; print(sys.version_info < (3, 15) or sys.version_info.releaselevel in ("alpha", "beta"))'
+    [ "$("$1/bin/python" -I -c "$is_outdated" 2>/dev/null)" = True ] || return 0
     [ -n "$(marked "$1")" ] || [ -e "$1/pipx_metadata.json" ] || return 0
-    step "its Python is older than 3.15, so $1 is made again"
+    step "its Python is older than 3.15, or is an alpha or beta, so $1 is made again"
     [ ! -e "$1.being-replaced" ] || fail "$1.being-replaced was not made by this script. Move it away and run this again"
     mv "$1" "$1.being-replaced"
     replaced=$1
@@ -176,9 +187,6 @@ set_aside_if_outdated() {
 # Deletes the environment that was set aside. Call this once the new one is complete.
 finish_replacement() {
     [ -n "$replaced" ] || return 0
-    # Installed hooks name a script under a folder such as lib/python3.11. Link that name to the new folder.
-    current=$(cd "$replaced/lib" && echo python3.*)
-    for former in "$replaced.being-replaced"/lib/python3.*; do ln -s "$current" "$replaced/lib/${former##*/}"; done
     former=$replaced.being-replaced replaced=
     # Delete the markers first, so that a half-deleted environment is never put back.
     rm -f "$former/.synapse-git" "$former/pipx_metadata.json"

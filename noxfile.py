@@ -58,10 +58,10 @@ def lowest(session: nox.Session) -> None:
 
 @nox.session
 def prereleases(session: nox.Session) -> None:
-    """The suite, or what is named after ``--``, with pre-releases of the dependencies, and uvicorn beyond its bound."""
+    """The suite, or what is named after ``--``, with pre-releases of the dependencies, uvicorn and mcp beyond bounds."""
     session.install("--pre", "--upgrade", "--upgrade-strategy=eager", "--prefer-binary", "-e", ".[mcp,team]")
     session.install(*nox.project.dependency_groups(PROJECT, "test"))
-    session.install("--pre", "--upgrade", "uvicorn")
+    session.install("--pre", "--upgrade", "uvicorn", "mcp")
     session.run("python", "-m", "pip", "freeze")
     session.run("python", "-m", "pytest", *(session.posargs or ["-n", "2", "--all"]))
 

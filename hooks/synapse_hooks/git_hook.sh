@@ -8,7 +8,7 @@ kept=''   # the hook that was here before, relative to this directory
 here=''   # this directory, if our core.hooksPath leads here. Then the project's own hooks directory is looked up
 hub=''    # the directory where the hub listens for hooks
 python='' # the Python that runs $ask
-ask=''    # the script that takes over if the hub does not answer, and starts a hub if there is none
+ask=''    # the module that takes over if the hub does not answer, and starts a hub if there is none
 git=''    # the Git program for a hub that is started from here, whatever PATH says by then
 release='' # the version of synapse-git that wrote this file
 # shellcheck disable=SC2034 # only other tools read it
@@ -20,10 +20,12 @@ wraps=''  # the marker of the tool whose hook runs next, if that tool should tre
 # shellcheck disable=SC2317,SC2329,SC3067
 also() {
 	fit=0
-	[ ! -O "${1%/*}" ] || fit=2
-	[ ! -O "${hub%/*}" ] || fit=$((fit - 2))
-	[ ! -x "$2" ] || [ ! -r "$3" ] || fit=$((fit + 1))
-	[ ! -x "$python" ] || [ ! -r "$ask" ] || fit=$((fit - 1))
+	[ ! -O "${1%/*}" ] || fit=4
+	[ ! -O "${hub%/*}" ] || fit=$((fit - 4))
+	[ ! -x "$2" ] || fit=$((fit + 2))
+	[ ! -x "$python" ] || fit=$((fit - 2))
+	[ ! -x "${2%/*}/synapse-git" ] || fit=$((fit + 1))
+	[ ! -x "${python%/*}/synapse-git" ] || fit=$((fit - 1))
 	[ "$fit" -lt 0 ] || hub=$1 python=$2 ask=$3 git=$4 release=$5
 }
 # ALSO
@@ -115,6 +117,29 @@ await_comment() {
 	done
 }
 
+# Succeed if synapse-git was uninstalled on purpose. A file ending in .uninstalled says so, and everything is allowed.
+is_uninstalled() {
+	[ -f "${python%/bin/*}.uninstalled" ] || [ -f "${python%/*/bin/*}.uninstalled" ]
+}
+
+# Set `answer` to a warning for the coding agent $1 at the event $2, when synapse-git itself cannot run. The formats are
+# those of `Dialect.tell`. Most agents read a note only after a tool call.
+warn_agent() {
+	answer=''
+	! is_uninstalled || return
+	gone='"synapse-git cannot run, so this call was not checked against the work of others.'
+	gone=$gone' The user has to install it again, and then run: synapse-git doctor"'
+	note='"hookSpecificOutput":{"hookEventName":"'${2-}'","additionalContext":'$gone'}'
+	case ${1-}:${2-} in
+	# Cursor runs Claude Code's hooks too, and blocks the call if this answer has another format than its own.
+	claude:PreToolUse) [ -n "${CURSOR_VERSION-}" ] || answer='{"systemMessage":'$gone,$note'}' ;;
+	cursor:postToolUse) answer='{"additional_context":'$gone'}' ;;
+	copilot:postToolUse) answer='{"additionalContext":'$gone'}' ;;
+	*:tool.execute.after | *:tool_result) answer='{"context":'$gone'}' ;;
+	*:PostToolUse | *:AfterTool) answer='{'$note'}' ;;
+	esac
+}
+
 # Serve a coding agent. It reads the answer from standard output, and continues if there is none. This comes early in
 # the file, so that the shell need not parse the rest.
 if [ "$name" = agent-hook ]; then
@@ -124,10 +149,11 @@ if [ "$name" = agent-hook ]; then
 		:
 	elif [ ! -x "$python" ]; then
 		copy_input >/dev/null
+		warn_agent "$@"
 	elif [ -n "$place" ]; then
-		answer=$("$python" -I "$ask" "$git" late <&3)
+		answer=$("$python" -I "$ask" "$git" late <&3) || warn_agent "$@"
 	else
-		answer=$({ question "$@" && copy_input; } | "$python" -I "$ask" "$git")
+		answer=$({ question "$@" && copy_input; } | "$python" -I "$ask" "$git") || warn_agent "$@"
 	fi
 	if [ "${2-}" != Wait ]; then
 		case $answer in '{'*) printf '%s\n' "$answer" ;; esac
@@ -148,11 +174,10 @@ warns_without_hub() {
 	case $(git config synapse.guard.hubDown) in [Ww][Aa][Rr][Nn]) ;; *) return 1 ;; esac
 }
 
-# Set `answer` when synapse-git itself cannot run, so that nothing can be checked. If it was uninstalled on purpose, a
-# file ending in .uninstalled says so, and everything is allowed.
+# Set `answer` when synapse-git itself cannot run, so that nothing can be checked.
 without_program() {
 	answer=ok
-	[ ! -f "${python%/bin/*}.uninstalled" ] && [ ! -f "${python%/*/bin/*}.uninstalled" ] || return
+	! is_uninstalled || return
 	# Git runs the hooks from its configuration first, and then the one in its hooks directory. If that one is ours too,
 	# leave the message to it.
 	last=$(git rev-parse --git-path hooks)/$name

@@ -12,20 +12,31 @@ from typing import NamedTuple
 from synapse_git.agents.background_waits import GO_ON
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.repo import bases, commit_logs, git, reflogs, refs, remotes, team_remotes
+from synapse_git.repo import bases, commit_logs, git, mainlines, prefetches, reflogs, refs, remotes, team_remotes
 from synapse_git.repo.branch_refs import LOCAL, Ref
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.remotes import RemoteBranch
 
-_MERGE = "The base branch has a newer version than your checkout: first merge that branch."
+_MERGE = "The base branch has a newer version than your checkout: first merge that branch"
 _FETCH = "A colleague's change may not be here yet. If you do not have it, first run git fetch and look at it."
 
 
 class CheckoutBase(NamedTuple):
-    """The base of a checkout: the ``ref`` to compare with, and the branch on a ``remote`` that it comes from."""
+    """The base of a checkout: the ``ref`` to compare with, and the branch on a ``remote`` that it comes from.
+
+    After a prefetch, ``ref`` has a newer commit than Git's ref of that name.
+    """
 
     ref: Ref
     remote: RemoteBranch | None
+
+    @property
+    def command(self) -> str:
+        """The command that merges the base into the checkout."""
+        if self.remote and self.remote.ref == self.ref.name:
+            # The remote-tracking ref may be old, and a pull brings what has been merged since.
+            return f"git pull --no-rebase {texts.shell(self.remote.remote)} {texts.shell(self.remote.name)}"
+        return f"git merge {texts.shell(self.ref.short)}"
 
 
 def find(here: Checkout) -> CheckoutBase | None:
@@ -39,8 +50,9 @@ def find(here: Checkout) -> CheckoutBase | None:
     # In a team, only the team's remote counts. In a fork, the base may track another one.
     if here.project() and (of_team := team_remotes.names(here, lines)):
         branch_of_team = RemoteBranch(of_team[0], line.name)
-        return CheckoutBase(lines.refs.get(branch_of_team.ref, line.published), branch_of_team)
+        return CheckoutBase(prefetches.tip(lines, branch_of_team) or line.published, branch_of_team)
     remote = lines.remote_branch(line.published.name)
+    line = line._replace(remote=line.remote and prefetches.newest(lines, line.remote))
     is_local_base = line.local is not None and line.local.name == head_ref
     return CheckoutBase(lines.target(line, by_pr=is_local_base or remotes.uses_pull_requests(here.settings)), remote)
 
@@ -57,18 +69,16 @@ def note(here: Checkout, claimed: Collection[str]) -> str:
             paths = _newer_paths(here.outer, base.ref.commit, claimed or [repo_paths.ROOT])
     if not base or not paths:
         return ""
-    command = f"git merge {texts.shell(base.ref.short)}"
-    if base.remote and base.remote.ref == base.ref.name:
-        # The last fetch may be old, and a pull brings what has been merged since.
-        command = f"git pull --no-rebase {texts.shell(base.remote.remote)} {texts.shell(base.remote.name)}"
     shown = texts.few([repo_paths.show(path) for path in paths])
-    return f"{texts.safe(base.ref.short)} has a newer version of {shown}. Get it before you edit: {command}"
+    return f"{texts.safe(base.ref.short)} has a newer version of {shown}. Get it before you edit: {base.command}"
 
 
 def after_wait(here: Checkout, paths: Collection[str]) -> str:
-    """Tell an agent how to go on once ``paths`` are free. The text names no branch, so it is safe in a prompt."""
-    if note(here, paths):
-        return f"{_MERGE} {GO_ON}"
+    """Tell an agent how to go on once ``paths`` are free. The text quotes no outside name, so it is safe in a prompt."""
+    if note(here, paths) and (base := find(here.outer)):
+        has_usual_name = base.ref.short.removeprefix("origin/") in mainlines.MAIN_NAMES
+        command = base.command if has_usual_name else "git pull --no-rebase REMOTE BRANCH"
+        return f"{_MERGE}, with `{command}`. {GO_ON}"
     # In a team, the file may have changed on another machine.
     return GO_ON if here.project() is None else f"{_FETCH} {GO_ON}"
 

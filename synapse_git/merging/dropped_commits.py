@@ -19,8 +19,9 @@ from synapse_git.repo import ancestry, commit_lists, commit_logs, git, ref_lists
 from synapse_git.repo.commit_lists import Commit
 from synapse_git.repo.commit_logs import PATCH
 
-# The stash is excluded: an entry keeps its parent commit reachable, but only until it is popped.
-ALL_REFS = ("--exclude=refs/stash", "--all")
+# The stash is excluded: an entry keeps its parent commit reachable, but only until it is popped. A prefetched
+# commit may be gone from the remote by now.
+ALL_REFS = ("--exclude=refs/stash", "--exclude=refs/prefetch/*", "--all")
 
 _MAX_COMMITS = 1000
 

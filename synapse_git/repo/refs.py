@@ -63,14 +63,15 @@ def branches_stamp(shared_dir: str) -> tuple[object, ...]:
 
 
 def all_refs_stamp(shared_dir: str) -> list[object]:
-    """Return a value that changes with any ref, any worktree's HEAD and any upstream. This starts no process.
+    """Return a value that changes with any ref, any worktree's HEAD, any upstream and any fetch. This starts no process.
 
     Git renames a file into place to move a ref, which changes the folder of that file.
     """
     folders = [folder for folder, _, _ in os.walk(f"{shared_dir}/refs")]
     paths = [*folders, f"{shared_dir}/packed-refs", f"{shared_dir}/config"]
+    names = ("HEAD", "FETCH_HEAD", _TABLES, "rebase-merge", "rebase-apply", "sequencer")
     for git_dir in (shared_dir, *glob.glob(f"{glob.escape(shared_dir)}/worktrees/*")):
-        paths += [f"{git_dir}/{name}" for name in ("HEAD", _TABLES, "rebase-merge", "rebase-apply", "sequencer")]
+        paths += [f"{git_dir}/{name}" for name in names]
     return [*map(_file_stamp, paths)]
 
 

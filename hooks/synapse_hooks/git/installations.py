@@ -26,7 +26,7 @@ class Installation(NamedTuple):
 
     Attributes:
         hub: the directory in which the hub, our background server, listens for hooks.
-        ask: the script that ``python`` runs if the hub does not answer.
+        ask: the argument that tells ``python`` what to run if the hub does not answer.
     """
 
     hub: str
@@ -42,7 +42,7 @@ class Installation(NamedTuple):
 
     def is_same(self, other: Installation) -> bool:
         """Return true if both are the same installation, perhaps after an upgrade or with another Git on PATH."""
-        return (self.hub, self.python, self.ask) == (other.hub, other.python, other.ask)
+        return (self.hub, self.python) == (other.hub, other.python)
 
 
 def parse(hook: bytes) -> list[Installation]:
@@ -85,11 +85,15 @@ def with_own(known: Sequence[Installation], own: Installation, common_dir: str) 
     return checkout_ids.thinned(kept, lambda installation: installation.state)
 
 
-def _fit(installation: Installation) -> tuple[bool, bool]:
-    """Rank an installation: first by whether this user owns its state directory, then by whether it can be run."""
+def _fit(installation: Installation) -> tuple[bool, bool, bool]:
+    """Rank an installation: first by whether this user owns its state directory, then by whether it can be run.
+
+    Both sides may have a Python at one path, such as /usr/local/bin. Our command beside it shows that it has our code.
+    """
     status = files.stat_or_none(installation.state)
     has_state = status is not None and status.st_uid == os.geteuid()
-    return has_state, os.access(installation.python, os.X_OK) and os.access(installation.ask, os.R_OK)
+    command = f"{os.path.dirname(installation.python)}/synapse-git"
+    return has_state, os.access(installation.python, os.X_OK), os.access(command, os.X_OK)
 
 
 def _is_elsewhere(other: Installation, own: Installation, common_dir: str) -> bool:

@@ -12,7 +12,7 @@ from synapse_git.base import process_table, processes, repo_paths
 from synapse_git.base.processes import START_PRECISION_S
 
 # A process whose command line contains one of these belongs to synapse-git itself.
-_OWN = ("agent-hook", "synapse_hub", "start_hub.py")
+_OWN = ("agent-hook", "synapse_hub", "synapse_hooks.start_hub")
 
 
 class Descendant(NamedTuple):

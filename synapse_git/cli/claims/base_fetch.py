@@ -2,6 +2,7 @@
 
 One is a wait for a claim that ends with a merge (`while_waiting`), since the hub learns of the merge only from a fetch.
 The other is a team's claim of a file that Git cannot merge (`for_unmergeable`), since work on an old version is lost.
+Neither moves a remote-tracking branch; see `prefetches`.
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ from synapse_git.client import hub_client
 from synapse_git.repo import git, git_config, no_hooks, uncommitted
 
 _TIMEOUT_S = 5.0
+_WAITING_TIMEOUT_S = 60.0
 _FIRST_LOOK_S = 1.0
 _INTERVAL_S = 60.0
 _MAX_FAILURES = 3
@@ -29,7 +31,7 @@ _SNIFFED_BYTES = 8000
 
 _OPTIONS = ("--quiet", "--no-write-fetch-head", "--no-tags", "--no-recurse-submodules", "--no-auto-maintenance")
 # Without these, the user's settings could make Git move or delete other refs.
-_ONLY_ONE_REF = ("--refmap=", "--no-prune")
+_ONLY_ONE_REF = ("--prefetch", "--refmap=", "--no-prune")
 # `network.run` prevents prompts in the terminal, and these prevent a dialog.
 _NO_DIALOGS = {"GIT_ASKPASS": "", "SSH_ASKPASS_REQUIRE": "never"}
 # The settings that name a program for fetching, unless their value is empty.
@@ -38,12 +40,16 @@ _COMMAND_KEYS = r"core\.(sshcommand|gitproxy|askpass|alternaterefscommand)|crede
 _HELPER_URL = r"(?!(https?|ssh|git|file)://)[\w+.-]+:(:|//)"
 
 
-def fetch(context: Context, name: str = "") -> bool:
-    """Fetch the branch ``name``, or else the checkout's base. If that fails or is unsafe, say so and return false."""
+def fetch(context: Context, name: str = "", wait_is_over: threading.Event | None = None) -> bool:
+    """Fetch the branch ``name``, or else the checkout's base. If that fails or is unsafe, say so and return false.
+
+    A wait's fetch keeps nobody waiting, so it gets more time. It is stopped when ``wait_is_over`` is set.
+    """
     # Imported late, since few claims fetch.
     from synapse_git.client import base_versions
     from synapse_git.landing.destinations import network
     from synapse_git.landing.model import steps
+    from synapse_git.repo import mainlines, prefetches, ref_lists
 
     here = context.checkout.outer
     base = base_versions.find(here)
@@ -59,10 +65,17 @@ def fetch(context: Context, name: str = "") -> bool:
     else:
         env = steps.without_location(context.env) | _NO_DIALOGS
         program = [git.program(env), *no_hooks.OPTIONS, "-c", "core.fsmonitor="]
-        refspec = f"+refs/heads/{branch.name}:{branch.ref}"
+        ref = prefetches.current_ref(mainlines.read(here.common_dir), branch)
+        earlier_refs = ref_lists.tips(here.common_dir, prefetches.folder(branch)).keys() - {ref}
+        # `--prefetch` puts `prefetch/` into the name again.
+        refspec = f"+refs/heads/{branch.name}:{ref.replace('prefetch/', '', 1)}"
         words = [*program, "fetch", *_OPTIONS, *_ONLY_ONE_REF, "--", branch.remote, refspec]
-        done = network.run(words, here.root, env, _TIMEOUT_S)
+        done = network.run(words, here.root, env, _WAITING_TIMEOUT_S if wait_is_over else _TIMEOUT_S, wait_is_over)
         if done.ok:
+            # The earlier refs were kept until now, so that Git had to download only what is new.
+            for earlier in earlier_refs:
+                network.run([*program, "update-ref", "--no-deref", "-d", earlier], here.root, env, _TIMEOUT_S)
+        if done.ok or (wait_is_over and wait_is_over.is_set()):
             return True
         why = done.errors[0].removeprefix("fatal: ") if done.errors else "Git has failed"
     command = f"git fetch {texts.shell(branch.remote)}"
@@ -83,32 +96,57 @@ def _names_program(entry: git_config.ConfigEntry) -> bool:
 
 @contextmanager
 def while_waiting(context: Context, paths: Sequence[str], wait_s: float | None) -> Iterator[None]:
-    """During the block, fetch once a minute if a claim that ends with a merge holds one of ``paths``."""
+    """During the block, fetch once a minute if a claim that ends with a merge holds one of ``paths``.
+
+    If such a claim has ended by the end of the block, the caller gets the command that pulls its work.
+    """
     if not wait_s or context.is_embedded:
         yield
         return
-    paths, is_over = paths or [repo_paths.ROOT], threading.Event()
+    paths, is_over, has_waited = paths or [repo_paths.ROOT], threading.Event(), threading.Event()
     # The copied context carries `git.unconfined` into the thread.
-    thread = threading.Thread(target=contextvars.copy_context().run, args=(_keep_fetching, context, paths, is_over))
+    arguments = (_keep_fetching, context, paths, is_over, has_waited)
+    thread = threading.Thread(target=contextvars.copy_context().run, args=arguments)
     thread.start()
     try:
         yield
     finally:
         is_over.set()
         thread.join()
+    if has_waited.is_set() and not context.json and context.checkout.project():
+        _advise_pull(context, paths)
 
 
-def _keep_fetching(context: Context, paths: Sequence[str], is_over: threading.Event) -> None:
-    here, pause_s, failures = context.checkout, _FIRST_LOOK_S, 0
+def _advise_pull(context: Context, paths: Sequence[str]) -> None:
+    """Print the command that pulls, since another machine may have seen the merge before any fetch here."""
+    from synapse_git.client import base_versions  # slow to load
+
+    with suppress(SynapseError):
+        base = base_versions.find(context.checkout.outer)
+        # If a fetch has brought the merge, `newer_versions` names the files and the command.
+        if base and not _awaited_bases(context, paths) and not base_versions.note(context.checkout, paths):
+            output.message(f"note: the holder's work may be merged by now. Get it before you edit: {base.command}")
+
+
+def _awaited_bases(context: Context, paths: Sequence[str]) -> set[str]:
+    """Return the base of each claim that holds one of ``paths`` until a merge. '' stands for an unknown base."""
+    here = context.checkout
+    verdict = hub_client.judge(context.hub, context.agent, here.namespace(), here.tree(), paths)
+    return {claim.get("base", "") for claim in verdict.document["conflicts"] if claim.get("until_merged")}
+
+
+def _keep_fetching(
+    context: Context, paths: Sequence[str], is_over: threading.Event, has_waited: threading.Event
+) -> None:
+    pause_s, failures = _FIRST_LOOK_S, 0
     while failures < _MAX_FAILURES:
         if is_over.wait(pause_s):
             return
         pause_s = _INTERVAL_S
         with suppress(SynapseError):  # the wait itself reports a hub or a checkout that is gone
-            verdict = hub_client.judge(context.hub, context.agent, here.namespace(), here.tree(), paths)
-            names = {claim.get("base", "") for claim in verdict.document["conflicts"] if claim.get("until_merged")}
-            for name in sorted(names):
-                failures = 0 if fetch(context, name) else failures + 1
+            for name in sorted(_awaited_bases(context, paths)):
+                has_waited.set()
+                failures = 0 if fetch(context, name, is_over) else failures + 1
     output.message("note: this wait goes on, but fetches no more. It may miss the merge until you fetch")
 
 

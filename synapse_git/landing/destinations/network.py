@@ -11,10 +11,13 @@ import re
 import signal
 import subprocess
 import tempfile
+import threading
+import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
-from synapse_git.base import texts
+from synapse_git.base import texts, watchdog
+from synapse_git.landing.destinations import downloads
 from synapse_git.landing.model import steps
 from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.landing.model.steps import Done
@@ -26,15 +29,22 @@ _FETCH_ATTEMPTS = 3
 # A pre-push hook may run a test suite.
 _PUSH_TIMEOUT_S = 900.0
 _KILL_AFTER_S = 2.0
+_POLL_S = 0.05
 _WANTS_LOGIN = re.compile(r"terminal prompts disabled|Permission denied \(|Host key verification|/dev/tty")
 _NO_PROMPTS = {"GIT_TERMINAL_PROMPT": "0", "GCM_INTERACTIVE": "never"}
 
 
-def run(words: Sequence[str], directory: str, env: Mapping[str, str], timeout_s: float | None) -> Done:
+def run(
+    words: Sequence[str],
+    directory: str,
+    env: Mapping[str, str],
+    timeout_s: float | None,
+    stop: threading.Event | None = None,
+) -> Done:
     """Run the command ``words``, and return its result.
 
     Pass None as ``timeout_s`` if a user can answer prompts. With a timeout, the program gets no terminal, so that ssh
-    cannot prompt either.
+    cannot prompt either. With ``stop`` as well, it is ended when that event is set, or when this process is killed.
     """
     is_unattended = timeout_s is not None
     env = git.in_directory(directory, env)
@@ -52,7 +62,7 @@ def run(words: Sequence[str], directory: str, env: Mapping[str, str], timeout_s:
         except OSError as error:
             return Done(False, b"", [texts.safe(error)])
         try:
-            status = child.wait(timeout_s)
+            status = _wait(child, timeout_s, stop) if timeout_s and stop else child.wait(timeout_s)
         except subprocess.TimeoutExpired as expired:
             return Done(False, b"", [*steps.last_lines(errors), f"no answer within {texts.span(expired.timeout)}"])
         finally:
@@ -61,7 +71,19 @@ def run(words: Sequence[str], directory: str, env: Mapping[str, str], timeout_s:
         return Done(status == 0, printed.read(), steps.last_lines(errors))
 
 
+def _wait(child: subprocess.Popen[bytes], timeout_s: float, stop: threading.Event) -> int:
+    """Return the child's exit status. Raises: TimeoutExpired, also as soon as ``stop`` is set."""
+    deadline = time.monotonic() + timeout_s
+    with watchdog.if_killed(downloads.__name__, str(child.pid)):
+        while child.poll() is None:
+            if stop.wait(_POLL_S) or time.monotonic() > deadline:
+                raise subprocess.TimeoutExpired(child.args, timeout_s)
+    return child.returncode
+
+
 def _terminate(child: subprocess.Popen[bytes], *, has_own_group: bool) -> None:
+    if has_own_group and child.poll() is None:
+        downloads.abort(child.pid)
     for signal_number in (signal.SIGTERM, signal.SIGKILL):
         if child.poll() is not None:
             return

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from synapse_git.base import own_python
 from synapse_git.base.errors import UsageError
 from synapse_git.cli.admin.hub import service
 from tests.faults.scale import long_only
@@ -159,7 +160,7 @@ def test_the_launchd_agent_is_a_valid_property_list() -> None:
     assert found.file == "/Users/a & b/Library/LaunchAgents/synapse-git.hub.plist"
     agent = plistlib.loads(found.text.encode())
     assert agent["Label"] == "synapse-git.hub"
-    assert agent["ProgramArguments"] == [sys.executable, "-I", "-m", "synapse_hub", "run"]
+    assert agent["ProgramArguments"] == [own_python.path(), "-I", "-m", "synapse_hub", "run"]
     assert agent["EnvironmentVariables"] == {"XDG_STATE_HOME": "/state <x>"}
     assert agent["StandardErrorPath"] == "/state <x>/synapse-git/hub.log"
     assert plistlib.loads(service("darwin", {"HOME": "/h"}).text.encode())["EnvironmentVariables"] == {}

@@ -31,7 +31,7 @@ def push(host, path, text):
 
 
 def fetched(host):
-    return host.done("git", "for-each-ref", "refs/remotes", "refs/tags")
+    return host.done("git", "for-each-ref", "refs/prefetch", "refs/remotes", "refs/tags")
 
 
 def test_a_picture_is_fetched_for_and_the_printed_command_gets_it(team):
@@ -189,4 +189,4 @@ def test_a_woken_agent_is_told_to_merge_and_not_to_fetch(team):
     bob.done("git", "fetch", "-q")
     woken = bob.run(*as_agent, "100")
     assert woken.code == 0 and "first merge that branch" in woken.err and "git fetch" not in woken.err
-    assert "or rebase" not in woken.err
+    assert "or rebase" not in woken.err and "with `git pull --no-rebase origin main`" in woken.err

@@ -19,9 +19,10 @@ import psutil
 import pytest
 
 from synapse_git import __version__
+from synapse_git.base import own_python
 from synapse_git.client import hook_protocol, hub_client
 from synapse_hooks import start_hub
-from synapse_hooks.git import hook_config, hook_files
+from synapse_hooks.git import hook_config
 from tests.support.box import Box, Result
 from tests.support.hooking import SHELLS, act, allowed, claim, refused, run_hook_by, script, wait_long_at_the_pipe
 from tests.support.waiting import until
@@ -295,7 +296,7 @@ def _replace(box: Box, old: str, new: str) -> None:
 def test_a_missing_or_broken_interpreter_is_reported(held: Box, what: str) -> None:
     """A running hub is asked as usual. Without one, the commit is refused, with the command that repairs it."""
     place = script(held.home / "python", "exit 1") if what == "broken" else Path("/gone/away")
-    _replace(held, hook_files.interpreter(), str(place))
+    _replace(held, own_python.path(), str(place))
     refused(_commit(held, "src/b.py"), "src/b.py")
     held.stop_hub()
     ended = _commit(held)
@@ -311,7 +312,7 @@ def test_a_missing_or_broken_interpreter_is_reported(held: Box, what: str) -> No
 def test_an_override_without_the_program_is_recorded_once(held: Box) -> None:
     """A commit adds one line, however many of its hooks run. A very long reason is truncated."""
     held.stop_hub()
-    _replace(held, hook_files.interpreter(), "/gone/away")
+    _replace(held, own_python.path(), "/gone/away")
     env = {"SYNAPSE_OVERRIDE": "why\tnot\n" * 5000, "GIT_EDITOR": str(script(held.home / "editor", "echo x >$1"))}
     head = held.done("git", "rev-parse", "HEAD").strip()
     ended = allowed(held.git("commit", "-a", agent="ana", env=env))
@@ -330,7 +331,7 @@ def test_an_override_without_the_program_is_recorded_once(held: Box) -> None:
 def test_a_commit_without_the_program_is_refused_once(held: Box) -> None:
     """From Git 2.54 on, two of our hooks run for it."""
     held.stop_hub()
-    _replace(held, hook_files.interpreter(), "/gone/away")
+    _replace(held, own_python.path(), "/gone/away")
     ended = _commit(held)
     assert ended.code == 1
     assert ended.err.startswith("refused: synapse-git cannot run")
@@ -343,7 +344,7 @@ def test_hooks_left_behind_by_an_uninstall_allow_commits(held: Box, above: int) 
     held.stop_hub()
     environment = held.home / "share/synapse-git/environment"
     environment.mkdir(parents=True)
-    _replace(held, hook_files.interpreter(), f"{environment}/bin/python3")
+    _replace(held, own_python.path(), f"{environment}/bin/python3")
     assert _commit(held).code == 1
     place = environment if above == 1 else environment.parent
     place.with_name(place.name + ".uninstalled").touch()
@@ -357,7 +358,7 @@ def test_an_unexpected_error_refuses_briefly_and_logs_the_traceback(held: Box, t
     copy.write_text(
         source.read_text().replace("def _ask(", "def _ask(*_: object, **__: object):\n    1 / 0\n\n\ndef _(")
     )
-    _replace(held, str(source), str(copy))
+    _replace(held, f"-m{start_hub.__name__}", str(copy))
     ended = _commit(held)
     assert ended.code == 1
     assert "this is a bug (ZeroDivisionError" in ended.err

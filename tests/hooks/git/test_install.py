@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from synapse_git.base import own_python
 from synapse_hooks.git import hook_files
 from tests.support.box import Box
 from tests.support.hooking import act, log, picture, run, script
@@ -206,11 +207,11 @@ def test_install_replaces_the_hooks_of_another_python_environment(box: Box, hook
     act(box, "install")
     for name in hook_files.USUAL:
         path = hooks / name
-        path.write_bytes(path.read_bytes().replace(os.fsencode(hook_files.interpreter()), b"/gone/bin/python3"))
+        path.write_bytes(path.read_bytes().replace(os.fsencode(own_python.path()), b"/gone/bin/python3"))
     report = act(box, "status")
     assert not report["guarded"]
     assert report["detail"] == "its hooks start a program that is gone, /gone/bin/python3"
-    elsewhere = script(box.home / "bin/python3", f'exec {hook_files.interpreter()} "$@"')
+    elsewhere = script(box.home / "bin/python3", f'exec {own_python.path()} "$@"')
     for name in hook_files.USUAL:
         (hooks / name).write_bytes((hooks / name).read_bytes().replace(b"/gone/bin/python3", bytes(elsewhere)))
     report = act(box, "status")

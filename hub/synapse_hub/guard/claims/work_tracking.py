@@ -27,6 +27,7 @@ from synapse_git.repo import (
     file_versions,
     git,
     operations,
+    prefetches,
     pushed_branches,
     ref_lists,
     reflogs,
@@ -35,6 +36,7 @@ from synapse_git.repo import (
 )
 from synapse_git.repo.branch_refs import FETCHED, LOCAL, Ref
 from synapse_git.repo.checkout import Checkout, all_git_dirs
+from synapse_git.repo.remotes import RemoteBranch
 
 # Returns those of the given files that a claim covers.
 Covered = Callable[[Collection[str]], set[str]]
@@ -100,6 +102,8 @@ class Branches:
         self.has_changes = cache(partial(merged_branches.has_changes_of, here.common_dir))
         self._lacking = cache(self._find_lacking)
         self._pushes = cache(partial(reflogs.pushes, here.common_dir))
+        self._fetched = cache(partial(prefetches.tip, self.lines))
+        self._newest = cache(partial(prefetches.newest, self.lines))
         self._teams_remotes = team_remotes.names(here, self.lines)
 
     def tip(self, ref: str) -> str:
@@ -109,12 +113,15 @@ class Branches:
         return next((refs.head(git_dir) for git_dir, head in self.heads.items() if head == ref), "")
 
     def targets(self, names: Collection[str], ref: str = "") -> list[Ref]:
-        """List the refs of the bases ``names`` in which the work of ``ref`` counts as merged."""
+        """List the refs of the bases ``names`` in which the work of ``ref`` counts as merged.
+
+        A remote-tracking ref has the commit of the last fetch, which may be a prefetch.
+        """
         if self.is_in_team:
-            fetched = (f"{FETCHED}{remote}/{name}" for name in names for remote in self._teams_remotes[:1])
-            return [self.lines.refs[name] for name in fetched if name in self.lines.refs]
+            branches = (RemoteBranch(remote, name) for name in names for remote in self._teams_remotes[:1])
+            return [*filter(None, map(self._fetched, branches))]
         lines = (line for name in names if (line := self.lines.by_name.get(name)))
-        return [target for line in lines for target in line.refs if target.name != ref]
+        return [self._newest(target) for line in lines for target in line.refs if target.name != ref]
 
     def bases_of(self, ref: str, tip: str) -> tuple[str, ...]:
         return tuple(line.name for line in self.known.of(ref, tip).lines)

@@ -239,12 +239,15 @@ def test_a_malformed_payload_is_allowed_unless_it_may_discard_work(box: Box, pro
         assert "may discard work" in answers.read("claude", "PreToolUse", ended.out).text, raw
 
 
-def test_hooks_exit_silently_if_the_installation_is_gone(box: Box, project: Path) -> None:
-    """So a committed settings file does not disturb somebody who lacks the program or its launcher."""
+def test_hooks_exit_silently_after_an_uninstallation(box: Box, project: Path) -> None:
+    """So a committed settings file does not disturb somebody who has removed the program, or lacks its launcher."""
     box.stop_hub()
     session = SimulatedAgent(box, project, "s1", route=InstalledHooks)
     launcher = box.home / ".local/share/synapse-git/agent-hook"
-    launcher.write_text(re.sub("^python=.*", "python=/gone", launcher.read_text(), flags=re.MULTILINE))
+    launcher.write_text(
+        re.sub("^python=.*", f"python={box.home}/gone/bin/python3", launcher.read_text(), flags=re.MULTILINE)
+    )
+    (box.home / "gone.uninstalled").touch()
     payload = json.dumps(session.recorded("write", path=str(project / "src/a.py"))).encode()
     for _ in range(2):
         (ended,) = session.fire("PreToolUse", payload, "Write")

@@ -1,0 +1,45 @@
+"""Keep and read the result of a fetch that the user has not asked for.
+
+Such a fetch must not move ``origin/main``. ``git push --force-with-lease`` takes that ref for what the user has seen,
+and would erase a colleague's commit. So the fetch writes below ``refs/prefetch/``.
+
+The prefetched commit counts only until the next ordinary fetch, since main may have been rewound in between. Git keeps
+no time for a ref, and clocks can be wrong. So the ref's name ends in a digest of what an ordinary fetch changes: the
+remote-tracking ref, and the FETCH_HEAD files. After such a fetch, `tip` looks for another name, and finds nothing.
+
+Functions may raise `CheckoutError`.
+"""
+
+from __future__ import annotations
+
+from synapse_git.base import digests, files
+from synapse_git.repo import checkout, git
+from synapse_git.repo.branch_refs import Ref
+from synapse_git.repo.mainlines import Mainlines
+from synapse_git.repo.remotes import RemoteBranch
+
+
+def folder(branch: RemoteBranch) -> str:
+    """Return the folder that has the branch's prefetched refs, including the outdated ones."""
+    return f"refs/prefetch/synapse/{branch.short}"
+
+
+def current_ref(lines: Mainlines, branch: RemoteBranch) -> str:
+    """Return the ref that a prefetch of ``branch`` must write if it starts now."""
+    tracking = lines.refs.get(branch.ref)
+    fetched_at = {files.written_at(f"{git_dir}/FETCH_HEAD") for git_dir in checkout.all_git_dirs(lines.common_dir)}
+    last_fetch = f"{tracking.commit if tracking else ''} {max(fetched_at)}"
+    return f"{folder(branch)}/{digests.of('sha256', last_fetch.encode()).hex()[:12]}"
+
+
+def tip(lines: Mainlines, branch: RemoteBranch) -> Ref | None:
+    """Return the remote-tracking ref, with the prefetched commit if that is newer. None if neither was fetched."""
+    if commit := git.commit_id(lines.common_dir, current_ref(lines, branch)):
+        return Ref(branch.ref, commit, committed_at=0.0, leads_to="", upstream="")
+    return lines.refs.get(branch.ref)
+
+
+def newest(lines: Mainlines, ref: Ref) -> Ref:
+    """Return the `tip` for a remote-tracking ``ref``. Return any other ref unchanged."""
+    branch = lines.remote_branch(ref.name)
+    return (branch and tip(lines, branch)) or ref
