@@ -58,7 +58,7 @@ def lowest(session: nox.Session) -> None:
 
 @nox.session
 def prereleases(session: nox.Session) -> None:
-    """The suite, or what is named after ``--``, with pre-releases of the dependencies, uvicorn and mcp beyond bounds."""
+    """The suite, or what is named after ``--``, with pre-releases, and with uvicorn and mcp beyond their bounds."""
     session.install("--pre", "--upgrade", "--upgrade-strategy=eager", "--prefer-binary", "-e", ".[mcp,team]")
     session.install(*nox.project.dependency_groups(PROJECT, "test"))
     session.install("--pre", "--upgrade", "uvicorn", "mcp")

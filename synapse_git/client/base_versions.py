@@ -74,7 +74,7 @@ def note(here: Checkout, claimed: Collection[str]) -> str:
 
 
 def after_wait(here: Checkout, paths: Collection[str]) -> str:
-    """Tell an agent how to go on once ``paths`` are free. The text quotes no outside name, so it is safe in a prompt."""
+    """Tell an agent how to go on once ``paths`` are free. The text has no unusual name, so it is safe in a prompt."""
     if note(here, paths) and (base := find(here.outer)):
         has_usual_name = base.ref.short.removeprefix("origin/") in mainlines.MAIN_NAMES
         command = base.command if has_usual_name else "git pull --no-rebase REMOTE BRANCH"

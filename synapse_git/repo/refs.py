@@ -63,7 +63,7 @@ def branches_stamp(shared_dir: str) -> tuple[object, ...]:
 
 
 def all_refs_stamp(shared_dir: str) -> list[object]:
-    """Return a value that changes with any ref, any worktree's HEAD, any upstream and any fetch. This starts no process.
+    """Return a value that changes with any ref, worktree's HEAD, upstream or fetch. This starts no process.
 
     Git renames a file into place to move a ref, which changes the folder of that file.
     """

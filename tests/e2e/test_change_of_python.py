@@ -36,6 +36,7 @@ def move_packages(root):
     (site / "a.pth").write_text(f"{moved}\n")
     for package in site.glob("synapse_*"):
         package.rename(moved / package.name)
+    (moved / "synapse_git/__init__.py").touch()
 
 
 def edit(box, path):
