@@ -123,25 +123,19 @@ if sys.version_info >= (3, 15) and sys.version_info.releaselevel in ("candidate"
 }
 
 # Runs uv in /, so that it ignores any project or .python-version around the current directory.
-use_python_of_uv() {
-    # The first Python that uv finds may be the alpha of a later version.
-    for request in '>=3.15' "$fetched_python"; do
-        if use_python "$(cd / && uv python find --system "$request" 2>/dev/null </dev/null)"; then return 0; fi
-    done
-    return 1
-}
+use_python_of_uv() { use_python "$(cd / && uv python find --system "$1" 2>/dev/null </dev/null)"; }
 
 find_python() {
     for name in "${PYTHON:-}" python3 python3.15 python; do
         if use_python "$name"; then return 0; fi
     done
     if has uv; then
-        if use_python_of_uv; then return 0; fi
+        if use_python_of_uv '>=3.15'; then return 0; fi
         step "no Python 3.15 or newer was found; uv fetches Python $fetched_python"
         # Without this variable uv would put that Python on the user's PATH as well.
         UV_PYTHON_INSTALL_BIN=0 uv python install "$fetched_python" </dev/null ||
             fail "uv could not fetch Python. Check the network, run 'uv self update', or name one: PYTHON=/path/to/python3 ./install.sh"
-        if use_python_of_uv; then return 0; fi
+        if use_python_of_uv "$fetched_python"; then return 0; fi
         fail "uv has only an alpha or beta of Python $fetched_python. Run this again after: uv self update && uv python upgrade $fetched_python"
     fi
     fail "no Python 3.15 or newer was found; an alpha or beta does not count. Install one, or uv, or name it: PYTHON=/path/to/python3 ./install.sh"

@@ -320,3 +320,23 @@ def test_help_and_an_unknown_option_print_the_usage(newcomer: Box) -> None:
     wrong = newcomer.run("./install.sh", "--global")
     assert wrong.code == 2
     assert wrong.err == told
+
+
+@pytest.mark.parametrize(
+    ("level", "is_used"), [("alpha", False), ("beta", False), ("candidate", True), ("final", True)]
+)
+def test_an_alpha_or_beta_of_python_is_not_used(newcomer: Box, level: str, is_used: bool) -> None:
+    del newcomer.env["PYTHON"]
+    for name in ("python", "python3", "python3.15"):
+        _stub(newcomer, name, "exit 0")
+    python = newcomer.home / "python-of-uv"
+    python.write_text(
+        f"#!{sys.executable}\nimport collections, sys\n"
+        f"sys.version_info = collections.namedtuple('Version', 'major minor releaselevel')(3, 15, {level!r})\n"
+        "exec(sys.argv[3])\n"
+    )
+    python.chmod(0o755)
+    _stub(newcomer, "uv", _UV.format(python=python, fetch='touch "$HOME/fetched"'))
+    ended = newcomer.run("./install.sh")
+    assert ("venv --quiet" in (newcomer.home / "asked").read_text()) == is_used
+    assert ("uv self update" in ended.err) != is_used
