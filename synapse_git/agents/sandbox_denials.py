@@ -31,15 +31,15 @@ class SettingsFile(NamedTuple):
 
 
 def settings_files(root: str, env: Mapping[str, str]) -> list[SettingsFile]:
-    """List the files that may apply in the checkout at ``root``. Later files override earlier ones."""
+    """List the files that may apply if Claude Code is started in ``root``. Later files override earlier ones."""
     # The hub's environment may lack the agent's CLAUDE_CONFIG_DIR, or have that of another account.
     homes = dict.fromkeys([f"{hub_process.home(env)}/{PROGRAM.home}", PROGRAM.directory(env)])
     listed = [SettingsFile(f"{home}/{PROGRAM.file}", home, root) for home in homes]
     # A new worktree lacks the main checkout's untracked settings, but may get a copy of its secrets.
     main = os.path.dirname(layout.common_dir(layout.git_dir_of(root)))
     listed.append(SettingsFile(f"{main}/{PROGRAM.untracked}", root, root))
-    # The rules of a superproject reach into its submodules.
-    for project in reversed([*layout.projects_around(root)]):
+    # The rules of a superproject reach into its submodules. ``root`` may also be a folder of a monorepo.
+    for project in reversed(dict.fromkeys([root, *layout.projects_around(root)])):
         listed += [SettingsFile(f"{project}/{name}", project, project) for name in PROGRAM.project_settings]
     for pattern in PROGRAM.managed_settings:
         listed += [SettingsFile(path, os.path.dirname(path), root) for path in sorted(glob.glob(pattern))]

@@ -9,6 +9,7 @@ import uuid
 import pytest
 
 from synapse_git.base import secret_text
+from tests.bench import secret_alarms
 
 ALPHANUMERIC = string.ascii_letters + string.digits
 
@@ -77,6 +78,7 @@ def test_a_secret_is_found_and_masked(text, secret):
         f"See https://docs.shop.test/d/{drawn(44)}/edit",
         f"id = {uuid.UUID(HEX[:32])}",
         'API_KEY = "fill me in"',
+        'api_key = "put-the-shop-key-here"; apiKey: defaultShopAccessKey; API_KEY = "NAME_OF_THE_VARIABLE"',
         "API_KEY=your-key-123",
         "TOKEN=${GITHUB_TOKEN_2}",
         "token: ghp_" + "x" * 35 + "1",
@@ -104,6 +106,35 @@ def test_ordinary_text_is_kept(text):
 def test_nearly_all_random_tokens_are_found_without_a_name():
     tokens = [drawn(32, seed=seed) for seed in range(1000)]
     assert sum(secret_text.find(f"use {token} here") == [token] for token in tokens) >= 950
+
+
+@pytest.mark.parametrize("alphabet", secret_alarms.ALPHABETS.values(), ids=secret_alarms.ALPHABETS)
+@pytest.mark.parametrize("length", [16, 32])
+def test_an_api_key_is_found_in_any_alphabet(alphabet, length):
+    assert secret_alarms.missed_keys(alphabet, length, 1000) < 10
+
+
+@pytest.mark.parametrize(
+    ("text", "is_live"),
+    [
+        ("ghp_" + drawn(36), True),
+        ("sk_live_" + drawn(24), True),
+        ("sk-" + HEX, True),
+        ("hf_" + drawn(34, string.ascii_letters), True),
+        ("AKIA" + drawn(16, string.ascii_uppercase), True),
+        (f"-----BEGIN {PRIVATE}\n{BASE64}", True),
+        (f'"-----BEGIN {PRIVATE}\\n" +\n    "{BASE64}\\n"', True),
+        (f'is_key("-----BEGIN {PRIVATE}", contentOfTheUploadedFile)', False),
+        ("sk_test_" + drawn(24), False),
+        ("sk-mock-" + drawn(24), False),
+        ("sk-fading-circle-spinner-12", False),
+        ("ghp_1234567890" + drawn(26), False),
+        (f"eyJ{drawn(20)}.eyJ{drawn(40)}.{drawn(43)}", False),
+        (f'API_KEY = "{HEX}"', False),
+    ],
+)
+def test_only_private_keys_and_live_tokens_are_real_by_form(text, is_live):
+    assert bool(secret_text.find_live(text)) == is_live
 
 
 @pytest.mark.parametrize("unit", ["a", "aB1", "eyJ", "key=", "://a:", "https://", "sk-", "-----BEGIN ", "token ", "A_"])

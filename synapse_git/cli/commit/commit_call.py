@@ -16,6 +16,7 @@ from synapse_git.base import content_kinds, texts
 from synapse_git.base.constants import PIPED_MESSAGE
 from synapse_git.base.errors import UsageError
 from synapse_git.cli.common.command_lines import CommandLine, repeated
+from synapse_git.history.lines.writers import YOU
 
 ANY_MESSAGE = ("-m", "TEXT")
 # Agents whose changes depend on each other get one joint commit. All their messages must fit into a single command-line
@@ -53,7 +54,10 @@ class CommitCall(NamedTuple):
 
     def of(self, writers: Sequence[str]) -> CommandLine:
         """Return the same command line for other ``writers``."""
-        return self._replace(writers=writers).line
+        # A commit of the user's changes has the corrections too, so it must not promise to leave them out.
+        has_user = any(YOU in name.split(" or ") for name in writers)
+        flags = [flag for flag in self.flags if not (has_user and flag == "--no-corrections")]
+        return self._replace(writers=writers, flags=flags).line
 
     def as_new_commit(self) -> CommitCall:
         """Return the same call without ``--amend``."""

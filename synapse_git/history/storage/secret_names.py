@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import cache
+
 from synapse_git.history.storage.selection import Patterns
 
 SECRETS = (
@@ -12,9 +14,10 @@ SECRETS = (
 )
 # Templates such as `.env.example`, and the code and documents that handle secrets, are meant to be committed.
 _NOT_SECRETS = (
-    *("*example*", "*sample*", "*template*", "*.dist", "*.md", "*.rst"),
-    *("*.py", "*.[jt]s", "*.[jt]sx", "*.go", "*.rs", "*.java", "*.kt", "*.cs", "*.rb", "*.swift"),
+    *("*example*", "*sample*", "*template*", "*.dist", "*.md", "*.rst", ".gitkeep", ".gitignore"),
+    *("*.py", "*.[jt]s", "*.[jt]sx", "*.go", "*.rs", "*.java", "*.kt", "*.cs", "*.rb", "*.swift", "*.[ch]", "*.[ch]pp"),
 )
+_compiled = cache(Patterns.of)
 
 
 def is_named_like_secret(path: str) -> bool:
@@ -24,4 +27,4 @@ def is_named_like_secret(path: str) -> bool:
     ['api/.env', 'secrets/db.txt']
     """
     path = path.lower()
-    return Patterns.of(SECRETS).covers(path) and not Patterns.of(_NOT_SECRETS).match(path)
+    return _compiled(SECRETS).covers(path) and not _compiled(_NOT_SECRETS).match(path)

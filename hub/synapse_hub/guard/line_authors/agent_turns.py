@@ -12,7 +12,7 @@ import os
 import time
 from collections.abc import Callable, Mapping
 
-from synapse_git.agents import agent_names, agent_tasks, background_waits, prompt_keys
+from synapse_git.agents import agent_names, agent_tasks, background_waits, prompt_keys, prompt_secrets
 from synapse_git.agents.agent_tasks import AgentTask
 from synapse_git.history.storage import subagent_runs
 from synapse_git.repo import guard_settings
@@ -130,6 +130,7 @@ class AgentTurns:
 
     def _begin(self, agent: str, event: AgentEvent, home: Checkout | None) -> None:
         """Mark the agent as working. Whether a new turn begins depends on who sent the prompt."""
+        prompt_secrets.note(self._env, event.prompt)
         known = self._task(agent, home)
         match event.trigger.origin:
             case Origin.SCHEDULE if known.working:

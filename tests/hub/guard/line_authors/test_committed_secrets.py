@@ -1,4 +1,4 @@
-"""Tests that an agent's commit needs approval for a secret that the user has written, and for nothing else."""
+"""Tests that an agent's commit needs approval for a secret that the user has written, but not for other edits."""
 
 import pytest
 

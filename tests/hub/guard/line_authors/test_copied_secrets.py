@@ -1,0 +1,202 @@
+"""Tests that an agent's commit needs approval for a secret that it has copied, but not for one that it has made up."""
+
+import base64
+import hashlib
+import random
+
+import pytest
+
+# The keys are built from parts, so that no scanner finds one in this file.
+KEY = "8402175fadc93017" + "bbe46290cafd7751"
+LIVE = "ghp_" + "4fQ7zL2mX9cV5bN8rT1yW6dK3aS0eH7uJ2pG"
+NAMED, BARE = f'API_KEY = "{KEY}"\n', f'shop = Shop("{KEY}")\n'
+COMMIT = "git add src && git commit -qm work"
+
+
+def private_key(seed):
+    """Return a key in OpenSSH's form, in which all keys have the same first line."""
+    body = [base64.b64encode(random.Random(number).randbytes(48)).decode() for number in (0, seed)]
+    return "\n".join(["-----BEGIN OPENSSH " + "PRIVATE KEY-----", *body, "-----END OPENSSH " + "PRIVATE KEY-----\n"])
+
+
+@pytest.fixture
+def agent(box, claude):
+    box.write(".git/info/exclude", ".env\nprivate/\n*.log\n")
+    agent = claude("writer")
+    agent.event("UserPromptSubmit", prompt="add a client")
+    return agent
+
+
+def save(box, path, text):
+    """Let the user save a file, and wait until the history has it."""
+    box.write(path, text)
+    box.done("synapse-git", "diff", "--stat")
+
+
+def commit_as_user(box, path, text):
+    box.write(path, text)
+    box.done("git", "add", path)
+    box.done("git", "commit", "-qm", path)
+
+
+def is_asked(agent, command=COMMIT):
+    """Return true if the user is asked about a secret. Otherwise the command must succeed."""
+    outcome = agent.run(command, check=False)
+    asked = "looks like a secret" in outcome.text
+    assert outcome.ok != asked and KEY not in outcome.text and LIVE not in outcome.text, outcome.text
+    return asked
+
+
+@pytest.mark.parametrize("text", [f'login("{LIVE}")\n', private_key(1)], ids=["token", "private key"])
+def test_a_secret_that_is_real_by_form_needs_approval(agent, text):
+    agent.write("src/new.txt", text)
+    assert is_asked(agent)
+    assert agent.run(COMMIT, yes=True).confirmed
+
+
+@pytest.mark.parametrize("encode", [r"\"$text\" | iconv -t utf-16", r"\"\\0$text\""], ids=["UTF-16", "binary"])
+def test_a_live_token_is_found_in_any_kind_of_file(agent, encode):
+    agent.run(f'text={LIVE}; eval "printf {encode}" > src/new.dat')
+    assert is_asked(agent)
+
+
+@pytest.mark.parametrize(
+    ("prompt", "text"), [(f"Our API key is {KEY}.", BARE), (f"Use {KEY}, thanks", NAMED)], ids=["named", "bare"]
+)
+def test_a_key_from_an_ended_sessions_prompt_needs_approval(agent, claude, prompt, text):
+    agent.event("UserPromptSubmit", prompt=prompt)
+    agent.end_session()
+    successor = claude("successor")
+    successor.write("src/new.py", text)
+    assert is_asked(successor)
+
+
+def test_a_commit_id_from_a_prompt_needs_no_approval(agent):
+    agent.event("UserPromptSubmit", prompt=f"Pin it to {KEY}")
+    agent.write("src/new.py", f'PINNED = "{KEY}"\n')
+    assert not is_asked(agent)
+
+
+def test_only_a_keyed_hash_of_a_prompts_secret_is_stored(box, agent):
+    agent.event("UserPromptSubmit", prompt=f"API_KEY={KEY}")
+    stored = b"".join(path.read_bytes() for path in box.state.rglob("*") if path.is_file())
+    assert KEY.encode() not in stored and hashlib.sha256(KEY.encode()).hexdigest()[:16].encode() not in stored
+    assert (box.state / "tasks/%secrets.json").stat().st_mode & 0o077 == 0
+
+
+@pytest.mark.parametrize(
+    ("source", "content", "text", "expected"),
+    [
+        (".env", f"API_KEY={KEY}\n", BARE, True),
+        (".env", f"SHOP={KEY}\n", NAMED, True),
+        ("private/notes.txt", f"{KEY}\n", NAMED, True),
+        ("secrets.yml", f"api_key: {KEY}\n", BARE, True),
+        ("draft.py", NAMED, BARE, True),
+        ("tests.log", f"failed with {NAMED}", NAMED, False),
+        (".env", f"API_KEY={KEY[::-1]}\n", NAMED, False),
+    ],
+)
+def test_a_key_from_a_file_of_the_user(box, agent, source, content, text, expected):
+    save(box, source, content)
+    agent.write("src/new.py", text)
+    assert is_asked(agent) == expected
+
+
+@pytest.mark.parametrize("source", [".env", "draft.py"])
+def test_a_key_is_remembered_after_its_file_is_deleted(box, agent, source):
+    save(box, source, NAMED)
+    agent.write("src/new.py", NAMED)
+    agent.run(f"rm {source}", yes=True)
+    assert is_asked(agent)
+
+
+def test_a_key_from_another_worktree_needs_approval(box, repo, agent, claude):
+    save(box, ".env", NAMED)
+    box.done("git", "worktree", "add", "-q", "../linked")
+    other = claude("other", cwd=repo.parent / "linked")
+    other.write("src/new.py", NAMED)
+    assert is_asked(other)
+
+
+def test_a_key_pasted_during_a_script_needs_approval(box, agent):
+    agent.write("src/new.py", 'API_KEY = "fill me in"\n')
+    box.write("../edit.py", "pass\n")
+    with agent.calling("Bash", command="python3 ../edit.py"):
+        box.write("src/new.py", NAMED)
+    assert is_asked(agent)
+
+
+def test_a_token_that_a_script_has_made_up_needs_no_approval(agent):
+    agent.run(f"python3 - <<'END'\nopen('src/a.py', 'a').write({NAMED!r})\nEND")
+    assert not is_asked(agent)
+
+
+@pytest.mark.parametrize(("path", "expected"), [("src/.env.bak", True), ("src/secrets/.gitkeep", False)])
+def test_a_new_file_of_the_agent_counts_by_its_name(agent, path, expected):
+    agent.write(path, "DEBUG=1\n")
+    assert is_asked(agent) == expected
+
+
+def test_a_new_secret_in_a_tracked_secret_file_needs_approval(box, agent):
+    commit_as_user(box, "src/secrets.yml", "region: eu\n")
+    agent.append("src/secrets.yml", "zone: b")
+    assert not is_asked(agent)
+    agent.append("src/secrets.yml", f"api_key: {KEY}")
+    assert is_asked(agent)
+
+
+def test_secrets_that_head_has_anywhere_need_no_approval(box, agent):
+    commit_as_user(box, "fixtures.txt", LIVE + "\n" + private_key(1))
+    agent.write("src/new.txt", f"{private_key(1)}token {LIVE}\n")
+    assert not is_asked(agent)
+    agent.write("src/new.txt", private_key(2))
+    assert is_asked(agent)
+
+
+def test_moving_a_committed_key_file_needs_no_approval(box, agent):
+    commit_as_user(box, "server.p12", "\0binary")
+    agent.run("mv server.p12 src/")
+    assert not is_asked(agent, "git add -A && git commit -qm move")
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "git merge -q --no-ff --no-commit side",
+        "git merge -q --squash side",
+        "git cherry-pick -n side~ side",
+        "git checkout side -- src",
+    ],
+)
+def test_secrets_that_git_brings_need_no_approval(box, agent, command):
+    box.done("git", "switch", "-qc", "side")
+    commit_as_user(box, "src/token.py", f'login("{LIVE}")\n')
+    commit_as_user(box, "src/server.pem", private_key(1))
+    box.done("git", "switch", "-q", "-")
+    agent.run(command)
+    agent.append("src/token.py", "logout()")
+    assert not is_asked(agent)
+
+
+@pytest.mark.parametrize("command", ["git rebase -q @{-1}", "git merge -q --squash @{-1} && git commit -qm squash"])
+def test_one_git_command_line_that_copies_commits_needs_no_approval(box, agent, command):
+    box.done("git", "branch", "side")
+    commit_as_user(box, "src/token.py", f'login("{LIVE}")\n')
+    box.done("git", "switch", "-q", "side")
+    commit_as_user(box, "src/server.pem", private_key(1))
+    assert not is_asked(agent, command)
+
+
+def test_leaving_out_corrections_is_not_advised_for_the_agents_line(box, agent):
+    save(box, ".env", NAMED)
+    agent.write("src/new.py", NAMED)
+    assert "--no-corrections" not in agent.run(COMMIT, check=False).text
+
+
+def test_an_advised_commit_of_the_users_lines_does_not_say_no_corrections(box, agent):
+    save(box, "src/new.py", NAMED)
+    agent.edit("src/new.py", "API_KEY =", "SHOP_KEY =")
+    agent.edit("src/new.py", '"\n', '".strip()\n')
+    agent.event("Stop")
+    refused = box.synapse("commit", "-m", "rename", "--of", agent.name, "--no-corrections")
+    assert "--of you" in refused.err and "--no-corrections" not in refused.err
