@@ -47,7 +47,8 @@ def alarms(repository):
         tree = WorkingTree(repository, git_dir, objects)
         for line in git(repository, "rev-list", f"-{COMMITS}", "--no-merges", "--parents", "HEAD").splitlines():
             commit, *parents = line.split()
-            paths = git(repository, "diff-tree", "-rz", "--root", "--name-only", "--no-commit-id", commit).split("\0")
+            options = ("-r", "-z", "--root", "--name-only", "--no-commit-id")
+            paths = git(repository, "diff-tree", *options, commit).split("\0")
             entries = {path: objects.entry(commit, path) for path in paths[:-1]}
             yield commit, [one.place for one in secret_check.new_secrets(tree, parents, entries, lambda *_: ())]
 

@@ -182,7 +182,7 @@ def test_secrets_that_git_brings_need_no_approval(box, agent, command):
 def test_one_git_command_line_that_copies_commits_needs_no_approval(box, agent, command):
     box.done("git", "branch", "side")
     commit_as_user(box, "src/token.py", f'login("{LIVE}")\n')
-    box.done("git", "switch", "-q", "side")
+    agent.run("git switch -q side")
     commit_as_user(box, "src/server.pem", private_key(1))
     assert not is_asked(agent, command)
 
