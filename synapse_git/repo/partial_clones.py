@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
 
+from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import git, git_config, settings, uncommitted
 
 
@@ -19,6 +21,19 @@ def is_partial(common_dir: str) -> bool:
         if entry.key == "extensions.partialclone" or (is_promisor and settings.boolean(entry.value)):
             return True
     return False
+
+
+@contextmanager
+def skipping_missing_objects(common_dir: str) -> Iterator[None]:
+    """In a partial clone, skip the rest of the block if Git fails, as it does for an object that is not downloaded.
+
+    In any other repository the error is raised. A timeout is always raised.
+    """
+    try:
+        yield
+    except CheckoutError as error:
+        if isinstance(error, git.GitTimeout) or not is_partial(common_dir):
+            raise
 
 
 def missing_trees(common_dir: str, commits: Collection[str]) -> list[str]:

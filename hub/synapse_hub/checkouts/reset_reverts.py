@@ -21,7 +21,7 @@ from typing import NamedTuple
 from synapse_git.base.bounded import trim
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_matching
-from synapse_git.repo import ancestry, commit_lists, git, reflogs, refs, uncommitted
+from synapse_git.repo import ancestry, commit_lists, git, partial_clones, reflogs, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects, TreeEntry
 from synapse_hub.checkouts import changed_paths, head_moves, index_entries
@@ -80,13 +80,15 @@ class ResetReverts:
         head, parent = refs.head(here.git_dir), git.commit_id(here.root, target)
         if not head or not parent:
             return None
-        # The reset is not in the reflog yet, so examine it as if it had happened.
-        if parent != head:
-            resets.append(_examine(here, ReflogMove(head, parent, _RESET + target)))
-        changed = changed_paths.staged_since(env, parent)
-        for reset in resets:
-            if paths := _reverted_files(here, env, reset, parent, sorted(reset.watched & changed)):
-                return Reverted(reset.move.how.removeprefix(_RESET), reset.merge_base, paths)
+        # A treeless clone may lack the target's tree. `git commit` downloads it, and Git's hook then checks again.
+        with partial_clones.skipping_missing_objects(here.common_dir):
+            # The reset is not in the reflog yet, so examine it as if it had happened.
+            if parent != head:
+                resets.append(_examine(here, ReflogMove(head, parent, _RESET + target)))
+            changed = changed_paths.staged_since(env, parent)
+            for reset in resets:
+                if paths := _reverted_files(here, env, reset, parent, sorted(reset.watched & changed)):
+                    return Reverted(reset.move.how.removeprefix(_RESET), reset.merge_base, paths)
         return None
 
     def taken_back_by(self, here: Checkout, target: str) -> str:
@@ -117,12 +119,14 @@ class ResetReverts:
                 continue
             if not move.how.startswith(_RESET):
                 break
-            reset = self._resets.get((here.git_dir, move)) or _examine(here, move)
-            with self._lock:
-                self._resets[here.git_dir, move] = reset
-                trim(self._resets, _MAX_RESETS)
-            if reset.watched:
-                resets.append(reset)
+            # A soft reset downloads no tree into a treeless clone. Such a reset is examined again at the next call.
+            with partial_clones.skipping_missing_objects(here.common_dir):
+                reset = self._resets.get((here.git_dir, move)) or _examine(here, move)
+                with self._lock:
+                    self._resets[here.git_dir, move] = reset
+                    trim(self._resets, _MAX_RESETS)
+                if reset.watched:
+                    resets.append(reset)
         return resets[::-1]
 
 

@@ -16,7 +16,7 @@ from dataclasses import replace
 
 from synapse_git.merging import dropped_commits, merged_branches
 from synapse_git.merging.dropped_commits import Remains
-from synapse_git.repo import git, operations, refs
+from synapse_git.repo import git, operations, partial_clones, refs
 from synapse_git.repo.branch_refs import LOCAL
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.commit_lists import Commit
@@ -43,7 +43,7 @@ def by_reset(ctx: CheckContext, here: Checkout, line: LineRefs, target: Tip) -> 
     for tip in line.head.contents:
         commits = dropped_commits.unpushed(here.root, branch, tip, holders)
         owners = commit_owners.of_dropped(ctx, here, branch, commits, holders)
-        lost.update(_with_lost_content(line, line.current, commits, owners, target.commit))
+        lost.update(_with_lost_content(here, line, line.current, commits, owners, target.commit))
     yield from _facts(here, branch, lost)
 
 
@@ -111,7 +111,7 @@ def by_cut(ctx: CheckContext, here: Checkout, effect: CutsOut) -> Iterator[Fact]
         if commit.id not in rewritten and (commit.authored, commit.subject) not in dates_and_subjects:
             commits.append(commit)
     owners = commit_owners.of_dropped(ctx, here, branch, commits, holders)
-    yield from _facts(here, branch, _with_lost_content(line, branch, commits, owners, onto.commit))
+    yield from _facts(here, branch, _with_lost_content(here, line, branch, commits, owners, onto.commit))
 
 
 def by_skip(ctx: CheckContext, here: Checkout) -> Iterator[Fact]:
@@ -124,7 +124,7 @@ def by_skip(ctx: CheckContext, here: Checkout) -> Iterator[Fact]:
     holders = ["HEAD", *line.holders(without=[ref])]
     commits = dropped_commits.unpushed(here.root, branch, skipped, holders)[:1]
     owners = commit_owners.of_dropped(ctx, here, branch, commits, holders)
-    yield from _facts(here, branch, _with_lost_content(line, branch, commits, owners, line.present.head))
+    yield from _facts(here, branch, _with_lost_content(here, line, branch, commits, owners, line.present.head))
 
 
 def by_history_drop(ctx: CheckContext, here: Checkout, branch: str, effect: Rewrites) -> Iterator[Fact]:
@@ -138,14 +138,21 @@ def by_history_drop(ctx: CheckContext, here: Checkout, branch: str, effect: Rewr
 
 
 def _with_lost_content(
-    line: LineRefs, branch: str, commits: Sequence[Commit], owners: Mapping[str, frozenset[Owner]], target: str
+    here: Checkout,
+    line: LineRefs,
+    branch: str,
+    commits: Sequence[Commit],
+    owners: Mapping[str, frozenset[Owner]],
+    target: str,
 ) -> dict[str, frozenset[Owner]]:
     """Narrow ``owners`` to the commits whose changes are gone once ``branch`` is at ``target``."""
     if not any(owners.values()):
         return {}
     remains = Remains(abandoned={*line.abandoned_tips(), *line.find(LOCAL + branch).contents})
-    lost = dropped_commits.with_lost_content(line.present.root, commits, target, remains)
-    return {commit.id: owners[commit.id] for commit in lost}
+    # If a partial clone lacks what the comparison needs, all the commits count as lost.
+    with partial_clones.skipping_missing_objects(here.common_dir):
+        commits = dropped_commits.with_lost_content(line.present.root, commits, target, remains)
+    return {commit.id: owners[commit.id] for commit in commits}
 
 
 def _facts(here: Checkout, branch: str, owners: Mapping[str, frozenset[Owner]]) -> Iterator[DroppedCommits]:

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from synapse_git.agents import rights
 from synapse_git.agents.rights import Relation
 from synapse_git.merging import merged_branches
-from synapse_git.repo import refs
+from synapse_git.repo import partial_clones, refs
 from synapse_git.repo.branch_refs import FETCHED, LOCAL
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.branches import push_rewrites, rev_lists
@@ -70,12 +70,7 @@ def overwritten(ctx: CheckContext, here: Checkout, remote: str, branch: str, old
         yield ForcedPermanentBranch(branch, old)
     line = ctx.refs(here)
     kept = line.holders(without=[f"{FETCHED}{remote}/{branch}"])
-    if new:
-        replaced = push_rewrites.replaced_by_base(here, branch, old, new)
-        span = ["--cherry-pick", "--right-only", "--no-merges", f"{new}...{old}", "--not", *replaced]
-    else:
-        span = [old, "--not", *kept]
-    dropped = rev_lists.commits(here, *span)
+    dropped = _without_copy(here, branch, old, new) if new else rev_lists.commits(here, old, "--not", *kept)
     makers = _makers(ctx, here, dropped, [new, *kept] if new else kept)
     # The agent may rewrite commits that it has taken over from another session. A subagent may rewrite its parent's
     # commits.
@@ -90,6 +85,15 @@ def overwritten(ctx: CheckContext, here: Checkout, remote: str, branch: str, old
         yield DroppedCommits(
             branch, authors, remote, commits=named_commits.of_others(here, makers), is_deletion=not new
         )
+
+
+def _without_copy(here: Checkout, branch: str, old: str, new: str) -> list[str]:
+    """List the commits of ``old`` of which ``new`` has no copy. If a partial clone cannot compare them, list all."""
+    replaced = push_rewrites.replaced_by_base(here, branch, old, new)
+    span = ["--right-only", "--no-merges", f"{new}...{old}", "--not", *replaced]
+    with partial_clones.skipping_missing_objects(here.common_dir):
+        return rev_lists.commits(here, "--cherry-pick", *span)
+    return rev_lists.commits(here, *span)
 
 
 def _makers(ctx: CheckContext, here: Checkout, commits: Sequence[str], holders: Sequence[str]) -> dict[str, Owner]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Literal
 
 from synapse_git.merging import merged_branches
-from synapse_git.repo import commit_lists, commit_logs
+from synapse_git.repo import commit_lists, commit_logs, partial_clones
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.rules.model.line_refs import LineRefs
 
@@ -17,8 +17,13 @@ def commits(here: Checkout, *revisions: str, missing: Literal["raise", "skip"] =
 
 
 def files_of(here: Checkout, *revisions: str, ancestors: bool = True) -> set[str]:
-    """Return the files that the commits change. Without ``ancestors``, a single revision means only that commit."""
-    return set(commit_logs.paths(here.root, *revisions, limit=MAX_COMMITS, ancestors=ancestors))
+    """Return the files that the commits change. Without ``ancestors``, a single revision means only that commit.
+
+    The result is empty if a partial clone lacks their trees. So use it only to permit something.
+    """
+    with partial_clones.skipping_missing_objects(here.common_dir):
+        return set(commit_logs.paths(here.root, *revisions, limit=MAX_COMMITS, ancestors=ancestors))
+    return set()
 
 
 def integration_tips(line: LineRefs, besides: str, *more: str) -> list[str]:
