@@ -98,7 +98,7 @@ def _take_back(recorder: Recorder, claims: ClaimChecks, here: Checkout, paths: S
         return ""
     # `before` is None if the file matched HEAD. A claim that was taken in this checkout would refuse Git's command.
     were_clean = all(of_call[-1].before is None for of_call, _ in histories)
-    if were_clean and not claims.lines.claimed_here(here, in_tree(paths, here)):
+    if were_clean and not claims.lines.claimed_here(agent, here, in_tree(paths, here)):
         return _restore(here, paths)
     # `undo` keeps the changes of others, but it would also take back the agent's earlier calls of this turn.
     if any(entry.writer.may_be(agent) for _, earlier in histories for entry in earlier):

@@ -125,9 +125,11 @@ class CheckContext:
     def restore(self, here: Checkout, paths: Sequence[str]) -> None:
         """Record that the call restores, stashes or unstashes ``paths``.
 
-        That cannot harm the work under a claim from another checkout, so only this checkout's claims are checked.
+        That cannot harm the work under a claim from another checkout, so only the paths that others have claimed in
+        this checkout are checked.
         """
-        self.touch(here, self.claims.lines.claimed_here(here, changed_paths.in_tree(paths, here)), spelled=True)
+        claimed = self.claims.lines.claimed_here(self.agent, here, changed_paths.in_tree(paths, here))
+        self.touch(here, claimed, spelled=True)
 
     def earlier_effects(self, here: Checkout) -> list[tuple[Step, Effect]]:
         """Return the effects of the earlier Git steps that run in ``here``, each with its step."""
