@@ -1,4 +1,4 @@
-"""Refuse a tool call once if it would commit on, rebase or push a branch that the agent does not expect.
+"""Refuse a tool call once if it would act on a branch or a checkout that the agent does not expect.
 
 Somebody may have switched the branch, or removed the agent's worktree, since the agent's last call. A notice about that
 would reach the agent only after the call has run. So we refuse the call instead, and let its repeat through.
@@ -16,17 +16,18 @@ from synapse_hub.guard.notices.whereabouts import Whereabouts, places_using_bran
 from synapse_hub.shell.parser import TooComplex
 
 _REPEAT = "If that is the right branch, run the call again."
+_NEW_WORKTREE = "Make a new worktree, and work in the folder that this prints:  synapse-git new BRANCH"
+_REPEAT_THERE = "Only if the user wants you to change that checkout, run the call again."
 
 
 def check(whereabouts: Whereabouts, run: HookRun) -> None:
     """Refuse the call if its checkout or branch is not what the agent last knew. Raises: Denied."""
     # If this check fails, the call's other checks must still run.
     with suppress(CheckoutError, TooComplex):
+        if warning := whereabouts.warn_of_removed_worktree(run):
+            raise Denied(Explanation(warning, (_NEW_WORKTREE, _REPEAT_THERE)))
         if run.home:
-            # This returns a text only if the agent's worktree was removed, and the call would use another checkout's
-            # branch.
-            if worktree_gone_text := whereabouts.compare_checkout(run, run.home.outer):
-                raise Denied(Explanation(worktree_gone_text, (_REPEAT,)))
+            whereabouts.compare_checkout(run, run.home.outer)
             whereabouts.compare_branch(run, run.home)
         for here in places_using_branch(run):
             # `compare_branch` queues a notice if the branch was switched. Take that notice back, and refuse with its

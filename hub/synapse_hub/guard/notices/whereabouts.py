@@ -10,10 +10,12 @@ may be resumed later. So the edit history also stores the branch, under the sess
 
 from __future__ import annotations
 
+import hashlib
 import os
 import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from itertools import takewhile
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.bounded import trim
@@ -31,7 +33,22 @@ from synapse_hub.guard.rules.commands import own_commands, resolve
 from synapse_hub.guard.sessions.notice_kinds import BranchSwitched, Notice
 from synapse_hub.guard.sessions.notices import Notices, NoticeText
 from synapse_hub.service.services import Services
-from synapse_hub.shell.model.effects import Effect, Lands, MovesHead, Pushes, Removes, Step
+from synapse_hub.shell.model.effects import (
+    Cleans,
+    Discards,
+    Effect,
+    GivesUp,
+    Lands,
+    Merges,
+    MovesHead,
+    Pushes,
+    Removes,
+    Rewinds,
+    Stages,
+    Step,
+    TakesStash,
+    Unstages,
+)
 from synapse_hub.shell.parser import TooComplex
 
 _MAX_STORED = 10_000
@@ -42,6 +59,7 @@ _MAY_USE_GIT = re.compile(r"\b(git|gh|glab)\b")
 # Matches a refspec that pushes the current branch, such as `HEAD:main` or `+@`. The parser writes "?" for a word whose
 # value only the shell knows. In a push, such a word is often the current branch's name.
 _FROM_HEAD = re.compile(r"\+?(HEAD|@|\?)($|[:~^])")
+_CHECKOUT_CHANGES = (MovesHead, Rewinds, Merges, GivesUp, Discards, Cleans, Stages, Unstages, TakesStash)
 
 
 class Whereabouts:
@@ -93,15 +111,10 @@ class Whereabouts:
         for root in _switched_roots(run):
             self._notices.forget_branch(run.agent, root)
 
-    def compare_checkout(self, run: HookRun, here: Checkout) -> str:
+    def compare_checkout(self, run: HookRun, here: Checkout) -> None:
         """Queue a notice if the agent is in a different checkout than it last knew.
 
         Subagents can share one working directory, so a ``cd`` by one subagent moves them all.
-
-        Returns:
-            Usually ''. But if the agent's worktree was removed, Git now acts on the checkout that surrounds that
-            folder. If the call is about to use that checkout's branch, a queued notice would come too late. The
-            text is then returned instead of being queued.
         """
         event, notices = run.event, self._notices
         # Agents that run under the same chosen name share their notices, so the key includes the session and subagent.
@@ -109,7 +122,7 @@ class Whereabouts:
         # Skip a call whose directory is only an argument of that call, or whose true directory is not known.
         is_own_directory = not (event.names_directory or (event.hides_directory and event.subagent))
         if not is_own_directory or notices.has_told(run.agent, prefix + here.root):
-            return ""
+            return
         earlier_keys = notices.told_keys(run.agent, prefix)
         notices.forget_key(run.agent, *earlier_keys)
         notices.remember(run.agent, [prefix + here.root])
@@ -130,12 +143,36 @@ class Whereabouts:
             )
             notices.add(run.agent, f"synapse-git: You are now in {description}. {advice}")
         else:
-            text = f"{repo_paths.show(previous_root)} is no longer a worktree. Git acts on {description}."
-            is_still_inside = repo_paths.covers(previous_root, event.directory)
-            if is_still_inside and event.moment is Moment.BEFORE and places_using_branch(run):
-                return text
-            notices.add(run.agent, f"synapse-git: {text}")
+            notices.add(run.agent, f"synapse-git: {_describe_removal(previous_root, here)}")
+
+    def warn_of_removed_worktree(self, run: HookRun) -> str:
+        """Return a warning if the call runs Git in the folder of a removed worktree, and would change the checkout.
+
+        Git then acts on the checkout that surrounds the folder, which is usually the user's. Return '' otherwise.
+
+        An earlier notice does not prevent the warning, and nor does a warning about a different command. Once the agent
+        has repeated a command despite the warning, it is not warned about that folder again.
+        """
+        for step, here in _git_steps(run):
+            root = self._removed_root(step.directory, here) if here and _changes_checkout(step) else ""
+            accepted_key = f"works in removed {root}"
+            if not here or not root or self._notices.has_told(run.agent, accepted_key):
+                continue
+            command_digest = hashlib.sha256(os.fsencode(run.event.command)).hexdigest()
+            if self._notices.remember_if_new(run.agent, f"warned of removed {root} {command_digest}"):
+                return _describe_removal(root, here)
+            self._notices.remember(run.agent, [accepted_key])
         return ""
+
+    def _removed_root(self, directory: str, here: Checkout) -> str:
+        """Return the root of a former worktree inside ``here`` that contains ``directory``, or ''."""
+        if not os.path.isdir(directory):
+            return ""
+        root = os.path.realpath(here.root)
+        # The edit history keeps a worktree's row for as long as its folder exists.
+        store = self._work.checkout(here).recorder.store
+        inner_folders = takewhile(lambda folder: folder != root, repo_paths.upwards(os.path.realpath(directory)))
+        return next(filter(store.worktree_at, inner_folders), "")
 
     def compare_branch(self, run: HookRun, here: Checkout) -> None:
         """Queue a notice if somebody else has switched or renamed the branch that the agent last knew in ``here``."""
@@ -239,6 +276,11 @@ def _uses_current_branch(step: Step) -> bool:
     return step.name in ("git commit", own_commands.COMMIT)
 
 
+def _changes_checkout(step: Step) -> bool:
+    """Return true if the step changes the checkout's branch, index or files, or publishes that branch."""
+    return _uses_current_branch(step) or any(isinstance(effect, _CHECKOUT_CHANGES) for effect in step.effects)
+
+
 def _has_chosen_branch(run: HookRun, home: Checkout) -> bool:
     """Return true if the call that just ended chose a branch itself, which makes an earlier switch irrelevant."""
     if run.event.moment is Moment.AFTER and not run.event.failed:
@@ -267,6 +309,10 @@ def _looks_like_worktree(here: Checkout, directory: str) -> bool:
         here.root, "check-ignore", "--", f"./{relative_path}", ok=(0, 1)
     )
     return bool(may_hold_worktree) and not git.output(here.root, "ls-files", "--", *uncommitted.specs([relative_path]))
+
+
+def _describe_removal(root: str, here: Checkout) -> str:
+    return f"{repo_paths.show(root)} is no longer a worktree. Git acts on {_describe(here)}."
 
 
 def _describe(here: Checkout) -> str:

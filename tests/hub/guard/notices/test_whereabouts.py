@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.hub.guard.commanding import box, repo, sh
+from tests.hub.guard.commanding import box, repo, sh, way
 from tests.simulated_agent.agent import SimulatedAgent
 
 __all__ = ["box", "repo"]
@@ -108,6 +108,61 @@ def test_a_commit_in_a_former_worktrees_folder_is_refused_once(box, repo):
     assert place in agent.dry_run(COMMIT).refusal
     assert not agent.dry_run(COMMIT).refusal
     assert place in SimulatedAgent.started(box, repo / "trees/one").heard()
+
+
+def _in_emptied_worktree(box, repo):
+    """Start an agent in a worktree inside ``repo``. Then empty and unregister the worktree, but keep its folder."""
+    sh(box, repo, "echo trees >>.git/info/exclude; git worktree add -q trees/one")
+    agent = SimulatedAgent.started(box, repo / "trees/one")
+    sh(box, repo, "find trees/one -mindepth 1 -delete; git worktree prune")
+    return agent
+
+
+def test_each_change_of_the_surrounding_checkout_is_refused_despite_a_notice(box, repo):
+    agent = _in_emptied_worktree(box, repo)
+    assert "no longer a worktree" in agent.event("UserPromptSubmit", prompt="go on").told
+    for command in (
+        "git checkout -b footer side",
+        "git switch side",
+        "git branch -m footer",
+        "git reset --hard side",
+        "git merge side",
+        "git pull",
+        "git rebase side",
+        "git cherry-pick side",
+        "git stash -u",
+        "git add -A",
+        "git push",
+    ):
+        assert "no longer a worktree" in agent.dry_run(command).refusal, command
+
+
+def test_subagents_and_later_sessions_are_also_stopped_in_a_former_worktree(box, repo):
+    agent = _in_emptied_worktree(box, repo)
+    assert "no longer a worktree" in agent.begin_command("git switch side", agent_id="helper").refusal
+    assert "no longer a worktree" in SimulatedAgent.started(box, repo / "trees/one").dry_run("git switch side").refusal
+    assert "no longer a worktree" in SimulatedAgent.started(box, repo).dry_run("git -C trees/one switch side").refusal
+
+
+def test_an_agent_in_a_former_worktree_may_look_around_and_make_another(box, repo):
+    agent = _in_emptied_worktree(box, repo)
+    command = way(agent.dry_run("git switch side").refusal, "Make a new worktree").replace("BRANCH", "footer")
+    assert agent.run("git status && git log && git fetch --all && git branch spare").ok
+    assert agent.run(f'cd "$({command})" && {COMMIT}').ok
+    assert agent.run(f"git worktree add -q . side && git switch -qc again && {COMMIT}").ok
+    assert sh(box, repo, "git branch --show-current; git log -1 --format=%s").split() == ["main", "second"]
+
+
+def test_a_repeated_call_ends_the_refusals_in_a_former_worktree(box, repo):
+    agent = _in_emptied_worktree(box, repo)
+    assert agent.dry_run("git switch -q side").refusal
+    assert agent.run("git switch -q side").ok
+    assert agent.run(COMMIT).ok
+
+
+def test_an_ignored_folder_that_was_never_a_worktree_refuses_no_switch(box, repo):
+    (repo / "build").mkdir()
+    assert SimulatedAgent.started(box, repo / "build").run("git switch -q side").ok
 
 
 def test_a_cd_causes_a_notice_only_for_a_checkout_new_to_the_agent(box, repo):
