@@ -29,7 +29,7 @@ from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import BackgroundTask, Dialect, Moment, TaskKind
 from synapse_hub.guard.line_authors.agent_turns import AgentTurns
 from synapse_hub.guard.line_authors.succession import Succession
-from synapse_hub.guard.notices import virtualenv_reports
+from synapse_hub.guard.notices import moved_edits, virtualenv_reports
 from synapse_hub.guard.sessions import session_processes, teammates
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.sessions.session_memory import TurnLog
@@ -93,7 +93,9 @@ class TurnEnds:
         if event.subagent and session and session.transcript == transcript:
             transcript = ""
         if agent != session_of(agent) and agent not in self._working:
-            self._set_subagent_state(agent, working=True)
+            # A subagent of the program's own housekeeping may call tools after the turn. The session stays idle.
+            housekeeping = BackgroundTask(TaskKind.HOUSEKEEPING, event.subagent)
+            self._set_subagent_state(agent, working=housekeeping not in self._background_tasks(session_of(agent)))
         self._working[agent] = _Activity(time.time(), event.subagent, transcript, DIALECTS[event.harness], run.home)
         trim(self._working, _MAX_AGENTS)
         log = TurnLog(event.harness, transcript, event.subagent)
@@ -126,7 +128,7 @@ class TurnEnds:
         if event.left_running is not None:
             tasks, subagents = self._background_tasks(session_of(agent)), self._sessions.subagents_of(agent)
             self._finish([name for name in subagents if not self._may_be_among(name, tasks)], run.home)
-            if not tasks:
+            if _kinds(tasks) <= {TaskKind.HOUSEKEEPING}:
                 self._calls.forget_jobs(agent)
         if run.home:
             self._claim_ends.clean_up(agent, run.home)
@@ -306,10 +308,10 @@ class TurnEnds:
             return True
         # The tasks name only the session's direct subagents by their ids. Teammates, and the subagents of a task, are
         # not named, so we have to assume that they may be running.
-        kinds, activity = _kinds(tasks) - {TaskKind.COMMAND}, self._working.get(subagent)
+        kinds, activity = _kinds(tasks) - {TaskKind.COMMAND, TaskKind.HOUSEKEEPING}, self._working.get(subagent)
         if kinds != {TaskKind.SUBAGENT} or not activity:
             return bool(kinds)
-        return any(task.id == activity.subagent for task in tasks) or self._logs_no_interrupt(subagent)
+        return BackgroundTask(TaskKind.SUBAGENT, activity.subagent) in tasks or self._logs_no_interrupt(subagent)
 
     def _logs_no_interrupt(self, subagent: str) -> bool:
         """Return true if the subagent has its own transcript, which shows no interrupt since its last activity."""
@@ -325,6 +327,7 @@ class TurnEnds:
             self._working.pop(name, None)
             agent_tasks.forget(self._sessions.env, name)
             self._succession.finish_subagents(session_of(name), [name], home)
+            moved_edits.tell_of_left_by_subagent(self._sessions, self._succession.histories, name)
 
     def _set_subagent_state(self, subagent: str, *, working: bool) -> None:
         agent_tasks.put(self._sessions.env, subagent, AgentTask(working=working, since=time.time()))

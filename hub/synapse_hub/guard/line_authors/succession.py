@@ -42,7 +42,7 @@ class Succession:
     def __init__(self, sessions: Sessions, ends: SessionEnds, histories: Histories) -> None:
         self._sessions = sessions
         self._ends = ends
-        self._histories = histories
+        self.histories = histories
         # By PID: the session that has reported its end because its process is switching to another session.
         self._replaced: dict[int, str] = {}
 
@@ -141,7 +141,7 @@ class Succession:
 
         If another session has reset this session's commits in the meantime, this session gets those lines back.
         """
-        history, session_id = self._histories.of(home), self._sessions.id_of(agent)
+        history, session_id = self.histories.of(home), self._sessions.id_of(agent)
 
         def reclaim(owner: Writer) -> Writer:
             if owner.passed_to == agent and session_id:
@@ -172,7 +172,7 @@ class Succession:
 
         if not finished:
             return
-        histories = {*self._histories.running(), *([self._histories.of(home)] if home else [])}
+        histories = {*self.histories.running(), *([self.histories.of(home)] if home else [])}
         for history in histories:
             try:
                 _relabel(history.store, history.discover(), change)

@@ -50,6 +50,18 @@ def tell_of_stashed(sessions: Sessions, histories: Histories, agent: str, intent
                     sessions.notices.add(agent, text)
 
 
+def tell_of_left_by_subagent(sessions: Sessions, histories: Histories, subagent: str) -> None:
+    """Tell the session of a finished subagent which edits that subagent has left in the stash.
+
+    The subagent's own edits are the session's now, and the session would otherwise expect them in the files.
+    """
+    for history in histories.running():
+        with suppress(CheckoutError):  # the next call there reports a broken history
+            for left in stashed_work.find(history.store, sessions.actors, history.common_dir):
+                if subagent in left.last.writer.agents:
+                    _tell_holders(sessions, history, left)
+
+
 def _left_by_call(sessions: Sessions, history: RepositoryHistory, agent: str, began: float) -> list[LeftWork]:
     """Return others' edits that the call has left in a stash entry or in a conflict.
 
