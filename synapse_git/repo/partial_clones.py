@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Iterator
-from contextlib import contextmanager
+from collections.abc import Collection
+from contextlib import suppress
 
-from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import git, git_config, settings, uncommitted
 
 
@@ -23,17 +22,12 @@ def is_partial(common_dir: str) -> bool:
     return False
 
 
-@contextmanager
-def skipping_missing_objects(common_dir: str) -> Iterator[None]:
-    """In a partial clone, skip the rest of the block if Git fails, as it does for an object that is not downloaded.
+def skipping_missing_objects(common_dir: str) -> suppress:
+    """Return a context that ends quietly if Git fails in a partial clone, as it does for an object that is missing.
 
-    In any other repository the error is raised. A timeout is always raised.
+    In any other repository the error is raised.
     """
-    try:
-        yield
-    except CheckoutError as error:
-        if isinstance(error, git.GitTimeout) or not is_partial(common_dir):
-            raise
+    return suppress(git.GitFailed) if is_partial(common_dir) else suppress()
 
 
 def missing_trees(common_dir: str, commits: Collection[str]) -> list[str]:

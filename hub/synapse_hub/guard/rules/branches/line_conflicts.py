@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from functools import partial
 
+from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.merging.trial_merge import CommitFile
 from synapse_git.repo import partial_clones
@@ -31,9 +32,12 @@ def predict(ctx: CheckContext, here: Checkout, merge: Merges) -> tuple[str, ...]
     sources = [line.planned(name) for name in merge.revisions]
     onto = line.head.revision or "HEAD"
     work = partial(_committed_work, ctx)
-    with partial_clones.skipping_missing_objects(here.common_dir):
+    try:
         return merge_conflicts.predict(here.root, merge.verb, sources, merge.mainline, onto=onto, work=work)
-    return ()
+    except CheckoutError:
+        if partial_clones.is_partial(here.common_dir):
+            return ()
+        raise
 
 
 def _committed_work(ctx: CheckContext, root: str) -> Iterator[CommitFile]:
