@@ -6,6 +6,7 @@ import os
 from collections.abc import Collection
 from contextlib import suppress
 
+from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import git, git_config, settings, uncommitted
 
 
@@ -27,7 +28,8 @@ def skipping_missing_objects(common_dir: str) -> suppress:
 
     In any other repository the error is raised.
     """
-    return suppress(git.GitFailed) if is_partial(common_dir) else suppress()
+    errors = [CheckoutError] if is_partial(common_dir) else []
+    return suppress(*errors)
 
 
 def missing_trees(common_dir: str, commits: Collection[str]) -> list[str]:

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from functools import partial
 
-from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.merging.trial_merge import CommitFile
 from synapse_git.repo import partial_clones
@@ -32,12 +31,9 @@ def predict(ctx: CheckContext, here: Checkout, merge: Merges) -> tuple[str, ...]
     sources = [line.planned(name) for name in merge.revisions]
     onto = line.head.revision or "HEAD"
     work = partial(_committed_work, ctx)
-    try:
+    with partial_clones.skipping_missing_objects(here.common_dir):
         return merge_conflicts.predict(here.root, merge.verb, sources, merge.mainline, onto=onto, work=work)
-    except CheckoutError:
-        if partial_clones.is_partial(here.common_dir):
-            return ()
-        raise
+    return ()
 
 
 def _committed_work(ctx: CheckContext, root: str) -> Iterator[CommitFile]:
