@@ -66,7 +66,9 @@ class ClaimReply(Claim):
     """The reply to a command that takes, changes or ends a claim. ``now`` is on the same clock as its other times."""
 
     now: float
-    # The paths that the task had before this grant, and no longer has.
+    # The paths that the task had before this command, and no longer has.
     freed: NotRequired[list[WirePath]]
+    # If `freed` was forced away from another machine: for how many seconds at most those paths still keep others out.
+    revoked_s: NotRequired[float]
     # Other agents' claims that did not prevent this grant, but that block the same commits.
     besides: NotRequired[list[Claim]]

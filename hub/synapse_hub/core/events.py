@@ -89,10 +89,15 @@ class AuditEvent(Event, frozen=True):
 
 
 class ClaimGranted(Event, frozen=True, tag="claim_granted"):
-    """A new claim, a renewal or a takeover after expiry, as ``cause`` says. Spec: INV-EF-1."""
+    """A new claim, a renewal or a takeover after expiry, as ``cause`` says. Spec: INV-EF-1.
+
+    If ``part_of`` is set, ``claim`` has the paths that were forced out of that task's claim. The next event releases or
+    revokes it.
+    """
 
     claim: Claim
     cause: str
+    part_of: str = ""
 
 
 class LeaseExtended(TaskEvent, frozen=True, tag="lease_extended"):

@@ -40,7 +40,6 @@ class ClaimRequest(NamedTuple):
 
     task: str | None
     paths: tuple[str, ...]
-    add: bool
     name: str | None = None
 
 
@@ -54,15 +53,14 @@ def fit_into_run(context: Context, request: ClaimRequest) -> ClaimRequest:
     for claim in lent:
         if claim["task_id"] == request.task:
             _act_as_holder(context, claim)
-            # A claim with a "process" is the run's own. Add to its paths instead of replacing them.
-            return request._replace(add=request.add or "process" in claim)
+            return request
     in_the_way = [claim for claim in lent if _overlaps(context, claim, request.paths)]
     if not in_the_way:
         return request
     first = in_the_way[0]
     if not request.task:
         _act_as_holder(context, first)
-        return request._replace(task=first["task_id"], add=True)
+        return request._replace(task=first["task_id"])
     if _can_claim_as(context, first["owner"], request):
         _act_as_holder(context, first)
         return request

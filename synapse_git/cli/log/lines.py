@@ -27,6 +27,9 @@ Event = Mapping[str, Any]
 _NAME_KEYS = ("agent", "owner", "by", "to", "sender", "giver")
 
 
+_GRANT_VERBS = {"renewed": "renewed", "taken_over": "took over", "inherited": "resumed", "narrowed": "kept only"}
+
+
 def in_words(event: Event, reader: Reader) -> str:
     """Return the line that describes ``event``, or '' if the event is only internal bookkeeping."""
     claim = event.get("claim") or {}
@@ -74,8 +77,8 @@ def date(instant: float) -> str:
 
 def _granted(event: Event) -> str:
     claim = event["claim"]
-    verb = {"renewed": "renewed", "taken_over": "took over", "inherited": "resumed"}.get(event["cause"], "claimed")
     about = f"{texts.task(claim['task_id'])}, epoch {claim['epoch']}"
+    verb = _GRANT_VERBS.get(event["cause"], "claimed")
     return f"{claim['owner']} {verb} {output.paths(claim)} ({about}){_note_suffix(claim)}"
 
 

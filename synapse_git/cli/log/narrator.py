@@ -86,7 +86,12 @@ class Narrator:
     def tell(self, event: Event) -> LogLine | None:
         """Return the log line for ``event``, or None if the event needs no new line."""
         claim = event.get("claim") or event
-        is_unnamed = ClaimKind.of(str(claim.get("task_id"))) is not ClaimKind.EXPLICIT
+        # Paths that were forced out of a claim are an unnamed claim until it ends, and only that end gets a line.
+        if event.get("part_of"):
+            self._claims[claim["namespace"], claim["task_id"]] = _Claim(claim)
+            return None
+        is_tracked = (claim.get("namespace"), claim.get("task_id")) in self._claims
+        is_unnamed = is_tracked or ClaimKind.of(str(claim.get("task_id"))) is not ClaimKind.EXPLICIT
         if is_unnamed and event["kind"] == "claim_granted":
             return self._granted(event["at"], claim)
         if is_unnamed and event["kind"] in ("claim_released", "claim_revoked", "lease_expired"):
