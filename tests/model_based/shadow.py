@@ -163,6 +163,23 @@ class Shadow:
             self.kept[key] = lease.checkpoint
         return ""
 
+    def release_paths(
+        self, now: float, agent: str, key: tuple[str, str], epoch: int | None, force: bool, paths: list[str]
+    ) -> str:
+        """Take paths out of a claim. The rest keeps its end. The rest and paths taken by force each use an epoch."""
+        if refused := self.fenced(now, agent, key, epoch, force):
+            return refused
+        held, gone = self.leases[key], frozenset(map(parts, paths))
+        if not gone or not gone <= held.paths:
+            return "INVALID_SCOPE"
+        if gone == held.paths:
+            return self.release(now, agent, key, epoch, force)
+        rest, number = held.paths - gone, self.epoch + 1
+        self.leases[key] = replace(held, paths=rest, epoch=number, grants=(*held.grants, (number, rest)))
+        self.principals[held.owner] = held.principal
+        self.epoch += 2 if force else 1
+        return ""
+
     def update(
         self, now: float, agent: str, key: tuple[str, str], epoch: int | None, version: int | None, status: str
     ) -> str:

@@ -97,6 +97,17 @@ class CoreMachine(RuleBasedStateMachine):
         command = ReleaseClaim(agent=agent, namespace=key[0], task_id=key[1], epoch=epoch, force=force)
         self.check(self.do(command), expected)
 
+    @rule(agent=AGENTS, key=KEYS, given=EPOCHS, force=st.booleans(), data=st.data())
+    def release_paths(self, agent: str, key: Any, given: str, force: bool, data: st.DataObject) -> None:
+        """INV-EF-1, INV-EF-2: single paths leave a claim, whose rest keeps its end."""
+        held = self.shadow.leases.get(key)
+        listed = sorted("/".join(path) for path in held.paths) if held else []
+        paths = data.draw(st.lists(st.sampled_from([*listed, "c"]), max_size=2, unique=True))
+        epoch = self.epoch_for(key, given)
+        expected = self.shadow.release_paths(self.now, agent, key, epoch, force, paths)
+        task = {"agent": agent, "namespace": key[0], "task_id": key[1]}
+        self.check(self.do(ReleaseClaim(**task, epoch=epoch, force=force, paths=tuple(paths))), expected)
+
     @rule(
         agent=AGENTS, key=KEYS, given=EPOCHS, version=st.none() | st.integers(0, 2), status=st.sampled_from(["a", "b"])
     )
