@@ -92,5 +92,10 @@ class TakeoverConsent:
     def _require_yes(self, actor: str, item: ApprovalItem) -> None:
         env = self._sessions.env
         call = asking_call.of(env, actor)
-        if not pending_calls.has_yes(env, call, item):
-            raise Rejected("NOT_OWNER", item.question, pending_calls.refuse_running(env, call, [item]))
+        if pending_calls.has_yes(env, call, item):
+            return
+        # `release PATH --force` is refused once for each claim on the path. Keep the items of its earlier refusals, so
+        # that the user is asked one question about all of them.
+        stored = pending_calls.find(env, pending_calls.of_call(call)) if call else None
+        earlier = [other for other in stored.stakes if other.ids != item.ids] if stored else []
+        raise Rejected("NOT_OWNER", item.question, pending_calls.refuse_running(env, call, [*earlier, item]))
