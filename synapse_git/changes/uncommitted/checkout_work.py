@@ -624,8 +624,9 @@ class Work:
     def _with_adjusted_owners(self, path: str, state: FileState) -> FileState:
         """Apply the adjustments that were requested on this object, such as `take_corrections`, to a file's owners."""
         if is_chosen := self._uncorrected_agents:
-            entries = self.store.entries_of(self.worktree, path)
-            ownership = replaced_lines.added_to(state, lambda old: is_chosen(self._holder(old)), self.store, entries)
+            ownership = replaced_lines.added_to(
+                state, lambda old: is_chosen(self._holder(old)), self.store, self.worktree, path
+            )
             state = replace(state, ownership=ownership)
         if self._viewpoint and any(map(self._viewpoint.successor, state.ownership.owners)):
             state = replace(state, ownership=state.ownership.relabelled(self._viewpoint.writer))

@@ -2,28 +2,30 @@
 
 A "correction" is the user's edit of an agent's uncommitted lines. After a small edit, the stored line owners still have
 the agent's text. After a larger edit, that text is only in the edit history's copy from before the user saved the file.
+That save may have been made under another file name, or before a stash or a commit that was reset again.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
-from msgspec.structs import replace
-
-from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines import line_matching, line_owners, same_file
 from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_owners import Line
-from synapse_git.history.lines.writers import Chosen, Writers
+from synapse_git.history.lines.writers import NOBODY, YOU, Chosen, Writer, Writers
 from synapse_git.history.storage.file_owners import Ownership
-from synapse_git.history.storage.records import FileState
+from synapse_git.history.storage.records import Copy, Entry, EntryKind, FileState
 from synapse_git.history.storage.store import Store, Stored
 
+# How many of the worktree's latest changes are searched for the save that wrote a correction.
+_MAX_SEARCHED = 2000
 
-def added_to(state: FileState, chosen: Chosen, store: Store, newest_first: Iterable[Stored]) -> Ownership:
+
+def added_to(state: FileState, chosen: Chosen, store: Store, worktree: int, path: str) -> Ownership:
     """Return the file's line owners, with the chosen agents' replaced lines added back.
 
     Each such line is inserted above its correction, and is marked as removed by it. A commit that includes the
-    correction drops the line again. ``newest_first`` are the recorded changes of the file.
+    correction drops the line again.
 
     Raises: CheckoutError.
     """
@@ -34,11 +36,14 @@ def added_to(state: FileState, chosen: Chosen, store: Store, newest_first: Itera
     lines = owned.lines
     if lines is None:
         return state.ownership
-    for stored in newest_first:
-        entry = stored.entry
-        # Stop at the time when the file began to differ from HEAD.
-        if entry.at < state.since:
-            break
+    entries: dict[int, Entry] = {}
+    for last in (*store.latest_entries_of(worktree, path, 1), *_correcting_saves(store, worktree, lines)):
+        stored: Stored | None = last
+        # Go back to the time when the file began to differ from HEAD.
+        while stored and stored.entry.before and stored.id not in entries:
+            entries[stored.id] = stored.entry
+            stored = store.entry_before(stored)
+    for _, entry in sorted(entries.items(), reverse=True):
         lost = {text: hunk.owners for hunk in entry.lost for text in hunk.added}
         if lost and entry.before and not chosen(entry.writer):
             before = store.blobs.get(entry.before.blob) or b""
@@ -47,6 +52,26 @@ def added_to(state: FileState, chosen: Chosen, store: Store, newest_first: Itera
                 before = before.replace(b"\r\n", b"\n")
             lines = _with_lost(lines, line_matching.split(before), lost, chosen)
     return Ownership.of(owned._replace(lines=lines))
+
+
+def _correcting_saves(store: Store, worktree: int, lines: Sequence[Line]) -> Iterator[Stored]:
+    """Yield the newest save that wrote each correction among ``lines``, whatever the file was called then."""
+    wanted = {fingerprint(line.first_text) for line in lines if line.corrects and not line.removed_by}
+    present = {fingerprint(text) for text in line_owners.current(lines)}
+
+    def texts_of(copy: Copy) -> set[bytes]:
+        return {fingerprint(text) for text in line_matching.split(store.blobs.get(copy.blob) or b"")}
+
+    for stored in store.latest_entries(worktree, _MAX_SEARCHED):
+        entry = stored.entry
+        # A stash pop, or a rename that creates the file, only brings a correction back.
+        is_save = YOU in entry.writer.candidates and entry.kind is EntryKind.EDIT and not entry.ignored
+        if wanted and is_save and entry.before and entry.before.blob and entry.after.blob:
+            saved = texts_of(entry.after)
+            written = (wanted & saved) - texts_of(entry.before)
+            if written and same_file.is_same(saved, present):
+                wanted -= written
+                yield stored
 
 
 def _with_lost(
@@ -67,15 +92,24 @@ def _with_lost(
         end = present[hunk.end] if hunk.end < len(present) else len(lines)
         block = list(lines[start:end])
         insert_at = corrections[0] - start
-        # Say Ana has handed her work to Ben since the user's save. Only the marks of the corrections show that.
-        passed_to = {writer.agents: writer.passed_to for index in corrections for writer in lines[index].corrects}
+        corrected = NOBODY.union(*(lines[index].corrects for index in corrections))
         for text in reversed(hunk.new):
             block_texts = [line.text for line in block]
-            writers = lost.get(fingerprint(text), ())
-            agents = frozenset(replace(old, passed_to=passed_to.get(old.agents, old.passed_to)) for old in writers)
+            agents = NOBODY.union(*(_owners_now(old, corrected, lines) for old in lost.get(fingerprint(text), ())))
             if text in block_texts[:insert_at]:
                 insert_at = block_texts.index(text)
             elif any(map(chosen, agents)):
                 block.insert(insert_at, Line(text, agents, lines[corrections[0]].added_by, corrects=agents))
         result[start:end] = block
     return result
+
+
+def _owners_now(writer: Writer, corrected: Writers, lines: Sequence[Line]) -> Writers:
+    """Return who now owns a replaced line of ``writer``. ``corrected`` are the agents that its correction names.
+
+    A handoff or `adopt` since the user's save has relabelled the correction, but not the record of that save.
+    """
+    if same_agent := frozenset(agent for agent in corrected if agent.agents == writer.agents):
+        return same_agent
+    has_other_changes = any(owner.agents == writer.agents for owner in line_owners.owners(lines))
+    return frozenset({writer}) if has_other_changes else corrected

@@ -236,13 +236,15 @@ class _Division:
     def _offers(self) -> dict[bytes, list[_Offer]]:
         """Return the entries that could be included in the result, by alias, with the least indented first.
 
-        These are the new entries of left-out agents, and the staying writers' own entries that a left-out agent has
-        removed.
+        These are the new entries of left-out agents, and the staying writers' own entries that a left-out agent or
+        correction has removed.
         """
         offers = defaultdict[bytes, list[_Offer]](list)
         for changed in sorted(self._statements, key=lambda one: indentation(one.statement.text)):
             for entry, (adders, removers) in changed.retracted.items():
-                if self._staying(adders) and _are_agents(removers) and not self._staying(removers):
+                # The user may have replaced the import together with its use, while the result keeps that use.
+                is_corrected = any(line.corrects for line in changed.lines.values())
+                if self._staying(adders) and (_are_agents(removers) or is_corrected) and not self._staying(removers):
                     offers[entry.alias].append((changed, entry))
             for entry in _added(changed):
                 writers = changed.changes[entry]

@@ -6,6 +6,7 @@ options for turns, unseen turns and branches are implemented in `diff_turn`, `di
 
 from __future__ import annotations
 
+import copy
 import sys
 from collections.abc import Sequence
 from typing import Any
@@ -150,7 +151,17 @@ def _mention_left_out(
         output.message(f"Left out: {touch_ups}.")
     # Dependencies need checking only if some other writer has changes too.
     if any(file.others(written_by(writer)) for file in work.files()):
+        _mention_replaced(work, writer, pathspecs)
         _mention_dependencies(context, work, writer, pathspecs)
+
+
+def _mention_replaced(work: Work, writer: str, pathspecs: Sequence[str]) -> None:
+    """Name the files in which the diff lacks lines that the user has replaced. Their text may have been a secret."""
+    uncorrected = copy.copy(work)
+    uncorrected.leave_corrections(written_by(writer))
+    pairs = zip(work.files(pathspecs), uncorrected.files(pathspecs), strict=False)
+    if paths := [shown.path for shown, complete in pairs if shown.state != complete.state]:
+        output.message(f"note: this diff lacks the lines that the user has replaced in {output.listed(paths)}")
 
 
 def _mention_dependencies(context: Context, work: Work, writer: str, pathspecs: Sequence[str]) -> None:

@@ -36,7 +36,7 @@ from synapse_git.history.recording import lock_manifests, relabel
 from synapse_git.history.recording.checkout.reading import Reading, may_be_from_git
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.losses import pending_recoveries
-from synapse_git.history.recording.losses.destruction import is_destructive
+from synapse_git.history.recording.losses.destruction import is_destructive, is_discard
 from synapse_git.history.storage import unrecorded_calls
 from synapse_git.history.storage.store import Store
 
@@ -142,6 +142,7 @@ class Calls:
             destructive,
             owners,
             partial(may_be_from_git, reading, tree.objects),
+            is_discard=cache(partial(is_discard, reading, tree)),
             is_dated=reading.is_dated,
             is_deleted=not reading.mode,
             spans=cache(partial(command_spans.read, tree.common_dir)) if has_spans else None,
@@ -277,7 +278,8 @@ class Calls:
             found: the PID and the start time of each of the job's processes.
             began: the start of the job's first window.
         """
-        steps = call.steps and tuple(replace(step, text=b"") for step in call.steps)
+        # A job's text is never compared with a change. One byte of it still shows that a script writes.
+        steps = call.steps and tuple(replace(step, text=step.text[:1]) for step in call.steps)
         with self._lock:
             windows = [began]
             # Agents often edit first, and then start the server. Every window after the first counts as following an

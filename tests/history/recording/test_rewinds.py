@@ -5,6 +5,7 @@ The change is attributed to that agent, and is not a loss.
 
 import os
 import time
+from functools import partial
 
 import pytest
 
@@ -70,9 +71,20 @@ def test_a_discard_by_git_or_of_all_turns_is_a_loss(two_turns, script, path):
     assert two_turns.lost() == [(path, "ana")]
 
 
-def test_a_rewind_past_a_commit_belongs_to_the_agent(here):
-    take_turn(here, "echo ana >>b")
+@pytest.mark.parametrize("first_turn", ["echo ana >>b", "echo 'first try' >>a"])
+@pytest.mark.parametrize("committer", ["ana", "the user"])
+def test_taking_back_a_committed_turn_is_the_users_change(here, first_turn, committer):
+    take_turn(here, first_turn)
     take_turn(here, "cp a ../checkpoint; echo 'second try' >>a")
-    here.by("ana", "git commit -qam work")
+    commit = here.by_person if committer == "the user" else partial(here.by, committer)
+    commit("git commit -qam work")
     here.by_person(REWIND)
-    assert here.owners("a") == ["ana"]
+    assert here.owners("a") == [""]
+
+
+def test_a_rewind_to_a_committed_turn_is_no_loss(here):
+    take_turn(here, "echo 'first try' >>a; cp a ../checkpoint")
+    here.by_person("git commit -qam work")
+    take_turn(here, "echo 'second try' >>a")
+    here.by_person(REWIND)
+    assert (here.owners("a"), here.lost()) == ([], [])

@@ -10,7 +10,7 @@ import time
 import zlib
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import groupby, takewhile
+from itertools import chain, groupby, takewhile
 
 import msgspec
 from msgspec.structs import replace
@@ -18,11 +18,11 @@ from msgspec.structs import replace
 from synapse_git.base import repo_paths
 from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_owners import Line, Undone
-from synapse_git.history.lines.writers import PERSON, Writers
+from synapse_git.history.lines.writers import NOBODY, PERSON, Writers
 from synapse_git.history.storage.file_owners import Owned
 from synapse_git.history.storage.store import Store
 
-# The name under which the records are stored. Change it whenever their format changes.
+# The name under which the records are stored. Change it whenever earlier records can no longer be read.
 _KIND = "committed-lines-1"
 # Limits for each file. The newest commit is always kept.
 _MAX_COMMITS = 30
@@ -30,11 +30,12 @@ _MAX_LINES = 20_000
 
 
 class _Hunk(msgspec.Struct, frozen=True, array_like=True):
-    """The checksums of the lines that ``owners`` have added and removed."""
+    """The checksums of the lines that ``owners`` have added and removed. See `Line` for ``corrects``."""
 
     owners: Writers
     added: tuple[int, ...]
     removed: tuple[int, ...]
+    corrects: Writers = NOBODY
 
 
 class Committed(msgspec.Struct, frozen=True):
@@ -64,7 +65,8 @@ class Committed(msgspec.Struct, frozen=True):
         for hunk in self.hunks:
             lines = _taken(hunk.added, added_texts, added), _taken(hunk.removed, removed_texts, removed)
             if any(lines):
-                yield Undone(hunk.owners, *lines)
+                corrections = tuple((text, hunk.corrects) for text in chain(*lines) if hunk.corrects)
+                yield Undone(hunk.owners, *lines, corrections)
 
 
 def record(store: Store, path: str, base: str, before: Owned, after: Owned | None) -> None:
@@ -118,10 +120,10 @@ def _hunks(before: Sequence[Line], after: Sequence[Line]) -> Iterator[_Hunk]:
         # A line that was both added and removed since HEAD is in neither commit.
         elif bool(line.added_by) != bool(line.removed_by):
             committed.append(line)
-    for owners, group in groupby(committed, lambda line: line.added_by or line.removed_by):
+    for (owners, corrects), group in groupby(committed, lambda line: (line.added_by or line.removed_by, line.corrects)):
         checksums = [(bool(line.added_by), zlib.crc32(fingerprint(line.text))) for line in group]
         added = tuple(checksum for is_added, checksum in checksums if is_added)
-        yield _Hunk(owners, added, tuple(checksum for is_added, checksum in checksums if not is_added))
+        yield _Hunk(owners, added, tuple(checksum for is_added, checksum in checksums if not is_added), corrects)
 
 
 def _taken(checksums: Iterable[int], texts: dict[int, bytes], pool: Counter[bytes]) -> tuple[bytes, ...]:

@@ -2,10 +2,31 @@
 
 from __future__ import annotations
 
-from synapse_git.history.recording.checkout.reading import Reading
+from synapse_git.base import files
+from synapse_git.history.recording.checkout.reading import Reading, may_be_from_git
+from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.drafts import recorded_content
 from synapse_git.history.storage.blobs import Blobs
 from synapse_git.history.storage.file_owners import content_of
+
+# `git stash` resets the files within this time after it has made its entry.
+_STASH_S = 2.0
+
+
+def is_discard(reading: Reading, tree: WorkingTree) -> bool:
+    """Return true if the file has gone back to its committed or staged version, as by `git checkout FILE`.
+
+    A move of HEAD does not count. Nor does a stash or a commit's hook, which only put the changes aside.
+    """
+    from synapse_git.repo import running_hooks  # slow to load
+
+    if reading.old is None or reading.old.base != reading.base_key:
+        return False
+    is_checked_out = reading.stored is not None and tree.index_was_written(since=reading.changed_at)
+    if not (reading.clean or (is_checked_out and may_be_from_git(reading, tree.objects))):
+        return False
+    was_stashed = files.written_at(f"{tree.common_dir}/logs/refs/stash") > reading.changed_at - _STASH_S
+    return not (was_stashed or running_hooks.are_running(tree.root, tree.git_dir))
 
 
 def is_destructive(reading: Reading, blobs: Blobs) -> bool:

@@ -13,12 +13,11 @@ from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.agents.known_actors import ActorState, KnownActors
 from synapse_git.history.attribution.file_writers import CLOCK_STEP_S
 from synapse_git.history.lines.writers import PERSON, Cause, Writer
-from synapse_git.history.recording.checkout.reading import Reading, has_content
+from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage import turns
 from synapse_git.history.storage.records import Entry
 from synapse_git.history.storage.store import Store
-from synapse_git.repo.git_objects import TreeEntry
 
 # The `Cause.reason` of such a change.
 REWIND = "a rewind"
@@ -30,7 +29,7 @@ def recognized(store: Store, worktree: int, tree: WorkingTree, reading: Reading,
     """Return a cause that credits the change to an agent's rewind, or ``cause`` itself if it is not a rewind.
 
     A change is a rewind if it happened between an agent's turns, and made the file what an earlier turn of that agent
-    had left.
+    had left. A change that takes back a commit stays the user's.
     """
     # A change is credited to the user (`PERSON`) if no tool call explains it. ``restores`` marks an undo or a recovery.
     is_unexplained = cause.writer == PERSON and not cause.restores
@@ -108,21 +107,14 @@ def _checkpoints(entries: Sequence[Entry], session: str, starts: Sequence[float]
             yield next(entry for entry in entries if entry.at >= start)
 
 
-def _was_in_head(entry: Entry, reading: Reading) -> bool:
-    """Return true if the file matches the version that HEAD had at the time of ``entry``.
-
-    HEAD may have another version by now, because a later turn may have committed.
-    """
-    # ``at_head`` is "MODE BLOB_ID". It is '' if HEAD lacked the file, and None if an old release did not record it.
-    if not entry.at_head:
-        return entry.at_head is not None and not reading.mode
-    return has_content(TreeEntry(reading.mode, entry.at_head.partition(" ")[2]), reading.stored)
-
-
 def _is_as_before(entry: Entry, reading: Reading) -> bool:
-    """Return true if the file now has the content that ``entry`` replaced."""
+    """Return true if the file now has the content that ``entry`` replaced, and no commit is taken back by that."""
+    # The later turns have been committed. Taking them back is new work, which the user may well have typed. If it
+    # counted as the agent's, an undo of all that agent's changes would remove it.
+    if entry.at_head != reading.base_key and not reading.clean:
+        return False
     before = entry.before
     # The file matched HEAD before the entry.
     if before is None:
-        return reading.clean if entry.at_head == reading.base_key else _was_in_head(entry, reading)
+        return reading.clean and entry.at_head == reading.base_key
     return before.blob == reading.blob and bool(before.mode) == bool(reading.mode) and not before.outdated
