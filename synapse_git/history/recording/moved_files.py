@@ -137,7 +137,7 @@ def _follow_new_head(drafts: Sequence[Draft]) -> None:
 
 
 def _follow_back(drafts: Sequence[Draft]) -> None:
-    """Keep the owners of removals when a renamed file gets its committed name back."""
+    """Keep the owners of removals, and the user's corrections, when a renamed file gets its committed name back."""
     restored_by_blob = {}
     for draft in drafts:
         if draft.reading.base and draft.reading.old and not draft.old.mode and draft.new.texts:
@@ -150,3 +150,5 @@ def _follow_back(drafts: Sequence[Draft]) -> None:
         for line in state.ownership.with_text(source.old.texts).lines or ():
             if line.removed_by:
                 target.returned.append(Undone(line.removed_by, removed=(fingerprint(line.text),)))
+            elif line.corrects:
+                target.returned += line_owners.added_hunks([line])

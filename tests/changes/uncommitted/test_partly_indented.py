@@ -35,3 +35,12 @@ def test_a_rewritten_line_is_indented_with_the_first_line_of_its_replacement(box
     repo.write("ben", "a.py", "def main():\n    with lock:\n        log()\n        Counter(a).bump()\n" + later)
     repo.synapse("commit", "-m", "lock", "--of", "ben")
     assert repo.git("show", "HEAD:a.py") == "def main():\n    with lock:\n        log()\n        count += 1\n"
+
+
+@pytest.mark.parametrize("replacements", [["begin(job, 1)", "labour(job, 2)", "done(job, 3)"], ["go(1)", "end(2)"]])
+def test_only_the_first_of_several_rewritten_lines_is_indented(box, replacements):
+    repo = Recorded(box, {"a.py": function("start(job)", "work(job)", "finish(job)")})
+    repo.write("ana", "a.py", function(*replacements))
+    repo.write("ben", "a.py", function("if x:", f"    {replacements[0]}", *replacements[1:]))
+    repo.synapse("commit", "-m", "wrap", "--of", "ben")
+    assert repo.git("show", "HEAD:a.py") == function("if x:", "    start(job)", "work(job)", "finish(job)")

@@ -89,3 +89,14 @@ def test_generated_files_are_committed_or_undone_with_the_agents_edit(box, agent
         agent.write("about.js", "export const About = 1;\n")
         box.write(table, 'import { About } from "./about";\nexport const routes = [About];\n')
     assert finish(box, agent, action) == set()
+
+
+@pytest.mark.parametrize(
+    ("script", "left"),
+    [("open('table.js', 'w').write('rows();')", set()), ("print(open('table.js').read())", {"table.js"})],
+    ids=["writes", "only reads"],
+)
+def test_a_script_that_starts_right_after_an_edit_owns_the_file_it_writes(box, agent, script, left):
+    with turn_beside(box, agent, f"pytest -q && python3 - <<'END'\n{script}\nEND", edited_first="app.js"):
+        box.write("table.js", "rows();")
+    assert finish(box, agent, "undo --turn 1") == left

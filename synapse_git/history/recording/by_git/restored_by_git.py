@@ -215,11 +215,7 @@ class GitReturns:
             is_whole: these lines are all the new changes of the file.
         """
         commits = committed_lines.since(self._store, draft.path, draft.reading.base_key)
-        hunks = [
-            replace(hunk, owners=self._owners_now(hunk.owners, commit.at, draft))
-            for commit in commits
-            for hunk in commit.take(added, removed)
-        ]
+        hunks = [self._hunk_now(hunk, commit.at, draft) for commit in commits for hunk in commit.take(added, removed)]
         hunks += self._take_reverts(draft, previous, added, removed)
         # The combined diff of several commits may differ from their separate diffs: it may pick other brackets, or show
         # a line as moved (removed and added). If only such lines remain, they go to a known writer of the commits.
@@ -398,7 +394,7 @@ class GitReturns:
         """
         entries = (stored.entry for stored in self._store.entries_in_any_worktree(draft.path))
         hunks = (hunk for entry in entries if entry.stash == stash.commit.id for hunk in entry.stashed)
-        return [replace(hunk, owners=self._owners_now(hunk.owners, stash.seen, draft)) for hunk in hunks]
+        return [self._hunk_now(hunk, stash.seen, draft) for hunk in hunks]
 
     def _is_of_this_turn(self, stash: Stash, agent: str) -> bool:
         turn = turns.newest(self._store, agent)
@@ -411,6 +407,11 @@ class GitReturns:
         before, after = (Counter(content_in_git(self._tree.objects, entry).texts or ()) for entry in (old, new))
         added, removed = (tuple(map(fingerprint, side.elements())) for side in (after - before, before - after))
         return Undone(NOBODY, added, removed)
+
+    def _hunk_now(self, hunk: Undone, at: float, draft: Draft) -> Undone:
+        """Apply `_owner_now` to the hunk's owners, and to the agents that its corrections name."""
+        corrections = tuple((text, self._owners_now(agents, at, draft)) for text, agents in hunk.corrections)
+        return replace(hunk, owners=self._owners_now(hunk.owners, at, draft), corrections=corrections)
 
     def _owners_now(self, owners: Writers, at: float, draft: Draft) -> Writers:
         return frozenset(self._owner_now(owner, at, draft.cause.writer) for owner in owners)

@@ -127,3 +127,23 @@ def test_the_diff_says_that_it_lacks_a_replaced_line(box, agent):
     shown = box.synapse("diff", agent.name).text
     assert "replaced in cart.py" in shown
     assert CHECK not in shown  # the user may have replaced a key
+
+
+def test_a_correction_passes_to_the_session_that_resets_the_commit(box, agent):
+    save(box, CORRECTED)
+    by_hand(box, "git commit -qam wip")
+    agent.end_session()
+    later = SimulatedAgent.started(box)
+    later.run("git reset -q HEAD~1", yes=True)
+    later.run("synapse-git commit -m limit")
+    assert committed(box) == CORRECTED
+
+
+def test_a_correction_of_a_committed_line_is_whole_after_a_reset(box, agent):
+    written = WRITTEN.replace("    result =", "    start(items)\n    result =")
+    take_turn(agent, WRITTEN, written)
+    corrected = written.replace("result = sum(items)", "result = max(0, *items)")
+    save(box, corrected)
+    by_hand(box, *DETOURS["reset"])
+    agent.run("synapse-git commit -m limit")
+    assert committed(box) == corrected

@@ -48,8 +48,42 @@ def test_work_that_a_test_script_discards_is_reported(box, pair):
         assert f"{other.name} or you took away work of {owner.name} in src/a.py" in box.synapse(command).text
 
 
-@pytest.mark.parametrize("command", ["git commit -qam mine", "git stash -q", "git restore src"])
-def test_the_users_git_command_during_tests_is_not_blamed_on_the_agent(box, repo, command):
+@pytest.mark.parametrize(
+    ("command", "is_staged"), [("npm test", False), ("make test", False), ("pytest -q", False), ("npm test", True)]
+)
+def test_the_users_edit_that_tests_reset_is_reported(box, repo, command, is_staged):
+    agent = SimulatedAgent.started(box)
+    if is_staged:
+        box.done("sh", "-ec", "echo 'staged = 1' >src/a.py; git add src/a.py")
+    box.write("src/a.py", WORK)
+    with agent.calling("Bash", command=command):
+        box.done("git", "checkout", "-q", "--", "src")
+    told = agent.heard()
+    assert "src/a.py" in told and "ask first" in told
+    assert f"{agent.name} or you took away" in box.synapse("status").text
+    box.done("synapse-git", "recover", "--force", "src/a.py")
+    assert (repo / "src/a.py").read_text() == WORK
+
+
+def test_an_idle_agents_work_that_tests_reset_is_reported(box, pair):
+    owner, other = pair
+    owner.event("Stop")
+    with other.calling("Bash", command="make test"):
+        box.done("git", "checkout", "-q", "--", "src")
+    assert f"{other.name} or you took away work of {owner.name} in src/a.py" in box.synapse("status").text
+
+
+def test_a_reset_by_another_agents_script_is_not_blamed_on_the_tests(box, pair):
+    _, other = pair
+    tester = SimulatedAgent.started(box)
+    with tester.calling("Bash", command="npm test"):
+        other.run_script("git checkout -q src")
+    assert "This call took away" in other.heard()
+    assert f"{tester.name} or" not in box.synapse("status").text
+
+
+@pytest.mark.parametrize("command", ["git commit -qam mine", "git stash -q", "echo 'a = 2' >src/a.py"])
+def test_the_users_commit_stash_or_save_during_tests_is_not_blamed_on_the_agent(box, repo, command):
     box.done("synapse-git", "agents", "install", "claude", "--user")
     agent = SimulatedAgent.started(box, route=OwnProcess)
     box.write("src/a.py", WORK)
