@@ -90,7 +90,7 @@ class ChangeChecks:
         staged = staged._replace(work=work, exempt_paths=exempt_paths, kept_out=line_owner_check.kept_out(work))
         inspection = self.inspect(hook, change, staged)
         findings = [*inspection.findings]
-        if not change.overriding and not inspection.claims.problem:
+        if not inspection.claims.problem:
             findings += secret_check.findings(ctx, hook, change, staged, env)
         lines.expect_commit()
         return inspection._replace(findings=findings, remarks=[*inspection.remarks, *lines.remarks()])

@@ -200,3 +200,11 @@ def test_an_advised_commit_of_the_users_lines_does_not_say_no_corrections(box, a
     agent.event("Stop")
     refused = box.synapse("commit", "-m", "rename", "--of", agent.name, "--no-corrections")
     assert "--of you" in refused.err and "--no-corrections" not in refused.err
+
+
+def test_an_override_does_not_replace_the_approval(box, agent):
+    save(box, ".env", NAMED)
+    agent.write("src/new.py", NAMED)
+    command = "git add src && SYNAPSE_OVERRIDE=urgent git commit -qm work"
+    assert is_asked(agent, command)
+    assert agent.run(command, yes=True).confirmed
