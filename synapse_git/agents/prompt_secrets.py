@@ -21,8 +21,8 @@ _FILE = "%secrets.json"
 _MAX_HASHES = 5000
 # A pasted log has thousands of ids, which would push out the secrets of earlier prompts.
 _MAX_WORDS_OF_PROMPT = 100
-# A text is split in three ways, since a key may contain punctuation, and may stand next to it.
-_WORDS = (r"\w{8,}", r"[\w+/-]{8,}=*", r"""[^\s"'`]{8,}""")
+# A text is split in several ways, since a key may contain punctuation, and may stand next to it.
+_WORDS = (r"\w{8,}", r"[\w+/-]{8,}=*", r"""[^\s"'`]{8,}""", r"""[^\s"'`=:;,]{8,}""")
 
 
 def note(env: Mapping[str, str], prompt: str) -> None:

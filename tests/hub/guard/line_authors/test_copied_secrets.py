@@ -71,6 +71,12 @@ def test_a_key_from_an_ended_sessions_prompt_needs_approval(agent, claude, promp
     assert is_asked(successor)
 
 
+def test_a_prompts_password_is_found_inside_a_connection_string(agent):
+    agent.event("UserPromptSubmit", prompt="the password is Wx7!kd92Lq")
+    agent.write("src/db.ini", "dsn=user=shop;pw=Wx7!kd92Lq;\n")
+    assert is_asked(agent)
+
+
 def test_a_commit_id_from_a_prompt_needs_no_approval(agent):
     agent.event("UserPromptSubmit", prompt=f"Pin it to {KEY}")
     agent.write("src/new.py", f'PINNED = "{KEY}"\n')
