@@ -16,6 +16,7 @@ SECRETS = (
 _NOT_SECRETS = (
     *("*example*", "*sample*", "*template*", "*.dist", "*.md", "*.rst", ".gitkeep", ".gitignore"),
     *("*.py", "*.[jt]s", "*.[jt]sx", "*.go", "*.rs", "*.java", "*.kt", "*.cs", "*.rb", "*.swift", "*.[ch]", "*.[ch]pp"),
+    *("*.[cm]js", "*.vue", "*.svelte", "*.html", "*.css", "*.scss", "*.tf", "**/.github/workflows/*"),
 )
 _compiled = cache(Patterns.of)
 

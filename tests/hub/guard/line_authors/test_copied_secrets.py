@@ -137,7 +137,15 @@ def test_a_token_that_a_script_has_made_up_needs_no_approval(agent):
     assert not is_asked(agent)
 
 
-@pytest.mark.parametrize(("path", "expected"), [("src/.env.bak", True), ("src/secrets/.gitkeep", False)])
+@pytest.mark.parametrize(
+    ("path", "expected"),
+    [
+        ("src/.env.bak", True),
+        ("src/secrets/.gitkeep", False),
+        ("src/credentials/Form.vue", False),
+        ("src/.github/workflows/scan-secrets.yml", False),
+    ],
+)
 def test_a_new_file_of_the_agent_counts_by_its_name(agent, path, expected):
     agent.write(path, "DEBUG=1\n")
     assert is_asked(agent) == expected
