@@ -216,6 +216,22 @@ def test_an_advised_commit_of_the_users_lines_does_not_say_no_corrections(box, a
     assert "--of you" in refused.err and "--no-corrections" not in refused.err
 
 
+def test_the_same_commit_needs_no_approval_once_the_secret_is_removed(box, agent):
+    save(box, ".env", NAMED)
+    agent.write("src/new.py", NAMED)
+    assert is_asked(agent)
+    agent.write("src/new.py", 'API_KEY = os.environ["API_KEY"]\n')
+    assert not is_asked(agent)
+
+
+def test_the_same_commit_needs_no_approval_once_the_secret_file_is_deleted(agent):
+    agent.write("src/new.py", "pass\n")
+    agent.write("src/.env.bak", NAMED)
+    assert is_asked(agent)
+    agent.run("rm src/.env.bak")
+    assert not is_asked(agent)
+
+
 def test_an_override_does_not_replace_the_approval(box, agent):
     save(box, ".env", NAMED)
     agent.write("src/new.py", NAMED)
