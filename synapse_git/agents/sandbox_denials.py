@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import glob
 import os
+import re
 from collections.abc import Iterator, Mapping
 from fnmatch import fnmatchcase
 from typing import Any, NamedTuple
@@ -78,6 +79,9 @@ def _rules(document: object, file: SettingsFile, home: str) -> Iterator[tuple[st
         if not (_is_path(rule) and rule.startswith("Read(") and rule.endswith(")")):
             continue
         path = rule.removeprefix("Read(").removesuffix(")")
+        # The user's own `./.env` applies wherever a session starts, and that may be any folder of the checkout.
+        if file.base != file.project:
+            path = re.sub(r"^\./(?=[^/]+$)", "", path)
         if path.startswith("/"):
             yield absolute(path[1:], file.base), True
         else:

@@ -58,7 +58,7 @@ def test_rules_add_up_and_the_last_file_switches_the_sandbox(box, root, monkeypa
     monkeypatch.setenv("CLAUDE_CONFIG_DIR", str(box.home / "account"))
     box.write("account/settings.json", settings("Read(./.env)"), cwd=box.home)
     box.write(PROJECT, settings("Read(a.pem)", enabled=None))
-    assert skipped(root) == [".env", "keys/a.pem"]
+    assert skipped(root) == [".env", "app/.env", "keys/a.pem"]
     box.write(LOCAL, settings(enabled=False))
     assert skipped(root) == []
 

@@ -31,3 +31,9 @@ def test_a_folders_rules_apply_once_its_sandbox_is_on(box, root):
     assert not excluded.covers("apps/api/.env")
     box.write("apps/api/.claude/settings.local.json", json.dumps(ON))
     assert excluded.covers("apps/api/.env")
+
+
+def test_the_users_rule_for_one_name_applies_in_every_folder(box, root):
+    rules = {"permissions": {"deny": ["Read(./.env)", "Read(./keys/**)"]}}
+    box.write(".claude/settings.json", json.dumps(ON | rules), cwd=box.home)
+    assert [*filter(RecordingRules.read(root).excluded.covers, PATHS)] == [".env", "apps/api/.env", "apps/web/.env"]

@@ -46,7 +46,8 @@ class SecretSources:
     def _secrets(self) -> set[str]:
         """The secrets in the likely sources. Each commit needs them, so ignored data files are not read."""
         texts = {text[:_MAX_SOURCE_BYTES] for text in self._contents(with_data=False)}
-        found = secret_text.find(repo_paths.from_bytes(b"\n".join(texts)))
+        joined = repo_paths.from_bytes(b"\n".join(texts))
+        found = [*secret_text.find(joined), *secret_text.find_in_variables(joined)]
         return {secret for secret in found if len(secret) >= _MIN_SECRET_CHARACTERS}
 
     @cached_property

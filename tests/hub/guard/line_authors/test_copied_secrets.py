@@ -238,3 +238,18 @@ def test_an_override_does_not_replace_the_approval(box, agent):
     command = "git add src && SYNAPSE_OVERRIDE=urgent git commit -qm work"
     assert is_asked(agent, command)
     assert agent.run(command, yes=True).confirmed
+
+
+@pytest.mark.parametrize(
+    ("line", "is_secret"),
+    [
+        (f"SHOP_SK={KEY}", True),
+        ("DATABASE_PASSWORD=correcthorsebattery", True),
+        ("JWT_SECRET=supersecretkey", False),
+        ("NODE_ENV=preproduction", False),
+    ],
+)
+def test_a_template_that_is_copied_from_env_needs_approval_for_its_secrets(box, agent, line, is_secret):
+    save(box, ".env", f"PORT=3000\n{line}\n")
+    agent.run("cp .env src/.env.example")
+    assert is_asked(agent) == is_secret
