@@ -58,6 +58,14 @@ def test_a_member_that_joins_again_keeps_its_messages_and_claims(team):
     member.done("synapse-git", "checkpoint", "-t", "login", "--data", "1", agent="kim")
 
 
+def test_a_task_that_was_handed_over_outlasts_the_givers_leaving(team):
+    owner, member = team
+    member.done("synapse-git", "claim", "src", "-t", "login", agent="ben")
+    member.done("synapse-git", "handoff", "-t", "login", "--to", "a/kim", agent="ben")
+    member.done("synapse-git", "team", "leave")
+    owner.done("synapse-git", "checkpoint", "-t", "login", "--data", "1", agent="kim")
+
+
 def test_a_removed_machines_claim_keeps_its_holders_name(team, newcomer):
     owner, member = team
     assert join(newcomer, *invite(owner)).code == 0

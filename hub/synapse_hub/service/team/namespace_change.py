@@ -19,7 +19,7 @@ from synapse_git.base.repo_paths import from_wire
 from synapse_git.repo.checkout import canonical
 from synapse_hub.core import notices
 from synapse_hub.core.automatic_claims import local_namespace
-from synapse_hub.core.claim import Claim, peer_of
+from synapse_hub.core.claim import Claim
 from synapse_hub.core.commands import (
     AdoptClaim,
     ReleaseClaim,
@@ -113,9 +113,8 @@ async def take_away(services: Services, held: Sequence[Claim], reason: str) -> l
 async def take_from_machine(services: Services, namespace: str, hub: str, reason: str) -> list[str]:
     """End the claims of the machine ``hub`` in a team that this hub owns. Returns the tasks that have ended."""
     claims = (claim for claim in services.hub.state.claims.values() if claim.namespace == namespace)
-    # A claim's principal is the user that it is charged to, and names the hub through which that user has connected.
-    # After a handoff to an agent that has never held a claim, the principal is still the giver's.
-    held = [claim for claim in claims if peer_of(claim.principal) == hub or claim.owner.startswith(f"{hub}/")]
+    # Go by the holder's name. After a handoff to an agent that has never held a claim, the principal is the giver's.
+    held = [claim for claim in claims if claim.owner.startswith(f"{hub}/")]
     return await take_away(services, held, reason)
 
 
