@@ -15,6 +15,7 @@ from synapse_git.agents.programs import program_of
 from synapse_git.base import repo_paths, texts
 from synapse_hub import asking_call
 from synapse_hub.core.claim import Claim
+from synapse_hub.core.commands import ReleaseClaim
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.guard.sessions.registry import Sessions
 
@@ -62,18 +63,20 @@ class TakeoverConsent:
         if question := self.question(actor, name):
             self._require_yes(actor, question)
 
-    def check_forced_release(self, actor: str, claim: Claim) -> None:
+    def check_forced_release(self, release: ReleaseClaim, claim: Claim) -> None:
         """Require the user's approval before a coding agent forces the release of a claim.
 
         That applies to a claim of the user, of another machine, or of another open session if both agents have hooks.
 
         Raises: Rejected.
         """
-        holder, sessions = claim.owner, self._sessions
+        actor, holder, sessions = release.agent, claim.owner, self._sessions
         if session_of(holder) == session_of(actor) or not (sessions.has_hooks(actor) or is_session(actor)):
             return
-        task = texts.safe(claim.task_id)
-        taken = f"synapse-git release --force would take task {task} away from {texts.safe(holder)}"
+        what = f"task {texts.safe(claim.task_id)}"
+        if release.paths:
+            what = f"{texts.few([*map(repo_paths.show, release.paths)])} (a part of {what})"
+        taken = f"synapse-git release --force would take {what} away from {texts.safe(holder)}"
         if holder == person(sessions.env) or sessions.is_elsewhere(holder):
             paths = texts.few([repo_paths.show(repo_paths.from_wire(path)) for path in claim.paths]) or "everything"
             question = f"{taken}, who has claimed {paths}."

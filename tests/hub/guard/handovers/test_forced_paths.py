@@ -9,6 +9,6 @@ def test_one_approval_frees_a_path_that_two_claims_list(box, claude):
         box.done("synapse-git", "claim", "a.txt", f"{task}.txt", "-t", task)
     assert "NOT_OWNER" in agent.run(FORCE, check=False).text
     assert box.synapse("check", "a.txt", agent="cy").code == 1
-    assert agent.run(FORCE, yes=True).question
+    assert "would take a.txt (a part of task one) away" in agent.run(FORCE, yes=True).question
     assert box.synapse("check", "a.txt", agent="cy").code == 0
     assert box.synapse("check", "one.txt", agent="cy").code == box.synapse("check", "two.txt", agent="cy").code == 1
