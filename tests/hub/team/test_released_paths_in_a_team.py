@@ -76,3 +76,13 @@ def test_with_an_earlier_release_the_refusal_names_the_whole_task(box, tmp_path,
         assert new.synapse("check", "one").code == 1
         new.done(*shlex.split(command))
         until(lambda: new.synapse("check", "one", "two").code == 0, PROMPTLY_S)
+
+
+def test_a_claim_that_was_handed_to_a_member_is_revoked_with_the_delay(team):
+    async def play():
+        await team.a.claim("t", "one", "two", agent="ana")
+        await team.a.ask("/v2/handoff", TASK | {"agent": "ana", "to": "b/kim"})
+        await team.a.ask("/v2/release", TASK | {"agent": "ana", "paths": ["one"], "force": True, "reason_text": "x"})
+        assert (await team.a.claim("mine", "one", agent="ana"))["reason"] == "SCOPE_CONFLICT"
+
+    asyncio.run(play())
