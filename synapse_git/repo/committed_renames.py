@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import cache
 
 from synapse_git.base import repo_paths
-from synapse_git.repo import git, uncommitted
+from synapse_git.repo import git, partial_clones, uncommitted
 from synapse_git.repo.git_objects import GitObjects
 
 _ONLY_RENAMES = ("-z", "--name-status", "--find-renames", "--diff-filter=R")
@@ -33,13 +33,14 @@ class CommittedRenames:
         # Go through the commits one by one. Say one commit renames the file, and later commits rewrite it. A single
         # diff from `old` to `new` would then miss the rename.
         name = path
-        for old_name, new_name in self._renames(*_EACH_COMMIT, f"{old}..{new}"):
-            if old_name == name:
-                name = new_name
+        with partial_clones.skipping_missing_objects(self._objects.common_dir):
+            for old_name, new_name in self._renames(*_EACH_COMMIT, f"{old}..{new}"):
+                if old_name == name:
+                    name = new_name
         if self._objects.entry(new, name):
             return name
-        # The log lacks the renames that a merge made, and the renames that a switch or a reset has reversed. So also
-        # compare the two commits directly.
+        # The log lacks the renames that a merge made, and the renames that a switch or a reset has reversed. A
+        # partial clone may be unable to read the log at all. So also compare the two commits directly.
         return dict(self._renames("diff-tree", "-r", old, new)).get(path, name)
 
     def _read_renames(self, *command: str) -> list[tuple[str, str]]:

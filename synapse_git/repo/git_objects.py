@@ -49,7 +49,7 @@ class GitObjects:
     """
 
     def __init__(self, common_dir: str) -> None:
-        self._common_dir = common_dir
+        self.common_dir = common_dir
         self._lock = threading.RLock()
         self._child: subprocess.Popen[bytes] | None = None
         self._buffer = bytearray()
@@ -138,7 +138,7 @@ class GitObjects:
             if entries is None:
                 raw = self.read(f"{name}^{{tree}}", 1 << 30)
                 if raw is None:
-                    raise git.GitFailed(f"Git cannot read the tree of {name} in {self._common_dir}")
+                    raise git.GitFailed(f"Git cannot read the tree of {name} in {self.common_dir}")
                 entries = dict(_parse_tree(raw, len(name) // 2))
             self._trees[name] = entries
             trim(self._trees, _MAX_CACHED_TREES)
@@ -147,7 +147,7 @@ class GitObjects:
     def _request(self, names: Iterable[str]) -> None:
         if self._child and self._child.poll() is not None:
             self.close()
-        self._child = self._child or git.start_batch(self._common_dir)
+        self._child = self._child or git.start_batch(self.common_dir)
         lines = "".join(f"{name}\n" for name in names).encode()
         try:
             os.write(self._child.stdin.fileno(), lines)  # type: ignore[union-attr]
@@ -162,7 +162,7 @@ class GitObjects:
         except git.GitFailed:
             # In a partial clone, an older Git exits at an object that it may not fetch. A newer Git reports the object
             # as missing. Treat both alike.
-            if not partial_clones.is_partial(self._common_dir):
+            if not partial_clones.is_partial(self.common_dir):
                 raise
             self.close()
             return []
@@ -198,7 +198,7 @@ class GitObjects:
         self._buffer += chunk
 
     def _exit_error(self) -> git.GitFailed:
-        return git.GitFailed(f"git cat-file failed in {self._common_dir}. To see why: git fsck")
+        return git.GitFailed(f"git cat-file failed in {self.common_dir}. To see why: git fsck")
 
 
 def _parse_tree(raw: bytes, id_bytes: int) -> Iterator[tuple[str, TreeEntry]]:

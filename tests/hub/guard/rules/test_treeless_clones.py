@@ -64,3 +64,18 @@ def test_a_squash_onto_the_merge_base_passes(agent):
 
 def test_a_forced_push_over_fetched_commits_asks_the_user(agent):
     assert agent.dry_run("git push -f origin HEAD:main").question
+
+
+def test_undo_follows_a_rename_through_commits_that_are_not_downloaded(box, repo, agent):
+    sh(
+        box,
+        repo,
+        f"""
+        (cd {repo}-remote && git pull -q --no-rebase --no-edit {repo} main
+         git mv src/a.py src/renamed.py && git commit -qm renamed
+         for n in 1 2; do echo more >>theirs$n && git commit -qam more; done)
+        git pull -q --ff-only origin main
+        synapse-git undo claude-1 --last --committed
+    """,
+    )
+    assert sh(box, repo, "git status --short").split() == ["M", "src/renamed.py"]
