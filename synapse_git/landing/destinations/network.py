@@ -130,9 +130,9 @@ class Network:
         """Make Git fetch one file into a partial clone, if the clone lacks it."""
         return self._git(directory, _FETCH_TIMEOUT_S, "cat-file", "-s", f"{revision}:{path}")
 
-    def fetch_commits(self, directory: str, url: str, ref: str) -> Done:
-        """Fetch the commits of ``ref`` from an address. No local ref changes."""
-        return self._fetch(directory, url, ref)
+    def fetch_commits(self, directory: str, remote: str, ref: str) -> Done:
+        """Fetch the commits of ``ref`` from a remote or an address. No local ref changes."""
+        return self._fetch(directory, remote, ref)
 
     def fetch_objects(self, directory: str, remote: str, ids: Sequence[str]) -> Done:
         """Fetch trees or blobs into a partial clone, with the options that Git uses for a missing object."""
@@ -160,7 +160,7 @@ class Network:
 
     def _fetch(self, directory: str, remote: str, refspec: str) -> Done:
         options = ("--quiet", "--no-tags", "--no-write-fetch-head", "--no-auto-maintenance", "--no-prune")
-        return self._git(directory, _FETCH_TIMEOUT_S, "fetch", *options, "--", remote, refspec)
+        return self._git(directory, _FETCH_TIMEOUT_S, "fetch", *options, "--refmap=", "--", remote, refspec)
 
     def _git(self, directory: str, timeout_s: float, *arguments: str) -> Done:
         return run([git.program(self._env), *arguments], directory, self._env, None if self._attended else timeout_s)

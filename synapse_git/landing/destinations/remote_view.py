@@ -83,14 +83,13 @@ class LiveRemoteView(RemoteView):
         return self._tips[branch]
 
     def tip(self, target: Target) -> str:
-        # A target is tracked if Git fetches from the same address that it pushes to. Otherwise no remote-tracking ref
-        # shows its commit.
-        if target.is_tracked:
-            return self._update(target.branch)
-        ref = f"refs/heads/{target.name}"
-        tip = self._list_refs(target.remote, target.url, target.short, ref).get(ref, "")
+        # Do not move the remote-tracking ref: `git push --force-with-lease` takes it for what the user has seen.
+        ref, source = f"refs/heads/{target.name}", target.remote if target.is_tracked else target.url
+        tip = self._list_refs(target.remote, source, target.short, ref).get(ref, "")
         if tip and not git.commit_id(self._common_dir, tip):
-            self._raise_if_failed(self._network.fetch_commits(self._root, target.url, ref), target.short)
+            self._raise_if_failed(self._network.fetch_commits(self._root, source, ref), target.short)
+        if not tip and target.is_tracked and self._fetched(target.branch):
+            self._raise_if_failed(self._network.forget(self._root, target.branch), target.short)
         return tip
 
     def can_see(self, target: Target) -> bool:  # noqa: ARG002

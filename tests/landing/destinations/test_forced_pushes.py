@@ -239,7 +239,7 @@ def test_a_forced_push_is_advised_only_if_a_colleagues_change_is_kept(project, r
     project.sh("git pull -q; git reset -q --soft main; git commit -qm all", one)
     assert "git push" in remote.land("one")["fix"]
     project.sh("git rm -q theirs.txt; git commit -q --amend --no-edit", one)
-    assert "git merge origin/one" in remote.land("one")["fix"]
+    assert "git pull --no-rebase origin one" in remote.land("one")["fix"]
 
 
 def test_a_git_history_fixup_counts_as_an_amend(project, remote, one):
@@ -283,3 +283,12 @@ def test_a_damaged_commit_does_not_make_a_forced_push_look_like_a_plain_one(proj
     file.touch()  # as after a power cut
     with pytest.raises(git.GitFailed, match="is corrupt"):
         pushed_commits.is_forced(here, main, target)
+
+
+def test_a_branch_that_is_not_pushed_keeps_its_lease_against_a_colleagues_commit(project, remote):
+    root = project.branch("leased")
+    project.sh("git push -qu origin leased", root)
+    remote.colleague("echo >theirs.txt", "leased")
+    project.sh("synapse-git land --pr --all || true")
+    forced = "git commit -q --amend -m reworded; git push --force-with-lease 2>&1 || true"
+    assert "stale info" in project.sh(forced, root)

@@ -108,7 +108,7 @@ def test_a_colleagues_commit_is_neither_overwritten_nor_rewritten(project, remot
     refused = remote.land("one")
     assert (refused["reason"], remote.branches()["one"]) == ("remote", theirs)
 
-    project.sh("git merge -q origin/one; git reset -q --hard HEAD^", one)  # now it is in the reflog
+    project.sh("git fetch -q; git merge -q origin/one; git reset -q --hard HEAD^", one)  # now it is in the reflog
     assert (remote.land("one")["reason"], remote.branches()["one"]) == ("remote", theirs)
 
     project.sh(refused["fix"].partition("again: ")[2])
