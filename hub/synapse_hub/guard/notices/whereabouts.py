@@ -172,7 +172,8 @@ class Whereabouts:
         # The edit history keeps a worktree's row for as long as its folder exists.
         store = self._work.checkout(here).recorder.store
         inner_folders = takewhile(lambda folder: folder != root, repo_paths.upwards(os.path.realpath(directory)))
-        return next(filter(store.worktree_at, inner_folders), "")
+        former_root = next(filter(store.worktree_at, inner_folders), "")
+        return former_root if former_root and not _has_tracked_files(root, former_root) else ""
 
     def compare_branch(self, run: HookRun, here: Checkout) -> None:
         """Queue a notice if somebody else has switched or renamed the branch that the agent last knew in ``here``."""
@@ -308,7 +309,11 @@ def _looks_like_worktree(here: Checkout, directory: str) -> bool:
     may_hold_worktree = "worktree" in relative_path or git.output(
         here.root, "check-ignore", "--", f"./{relative_path}", ok=(0, 1)
     )
-    return bool(may_hold_worktree) and not git.output(here.root, "ls-files", "--", *uncommitted.specs([relative_path]))
+    return bool(may_hold_worktree) and not _has_tracked_files(here.root, directory)
+
+
+def _has_tracked_files(root: str, directory: str) -> bool:
+    return bool(git.output(root, "ls-files", "--", *uncommitted.specs([os.path.relpath(directory, root)])))
 
 
 def _describe_removal(root: str, here: Checkout) -> str:

@@ -160,6 +160,12 @@ def test_a_repeated_call_ends_the_refusals_in_a_former_worktree(box, repo):
     assert agent.run(COMMIT).ok
 
 
+def test_a_former_worktrees_folder_that_has_tracked_files_refuses_nothing(box, repo):
+    _in_emptied_worktree(box, repo)
+    sh(box, repo, "touch trees/one/new; git add -f trees/one/new; git commit -qm reused")
+    assert SimulatedAgent.started(box, repo).run("cd trees/one && git switch -qc topic").ok
+
+
 def test_an_ignored_folder_that_was_never_a_worktree_refuses_no_switch(box, repo):
     (repo / "build").mkdir()
     assert SimulatedAgent.started(box, repo / "build").run("git switch -q side").ok
