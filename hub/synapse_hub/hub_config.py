@@ -17,6 +17,7 @@ import ssl
 import tomllib
 from contextlib import suppress
 from functools import cache
+from pathlib import Path
 from typing import Any, Literal
 from urllib.parse import urlsplit
 
@@ -167,8 +168,7 @@ def read(directory: str) -> HubFile | None:
 
 def _text(path: str) -> str:
     """Return the file's text, without a byte order mark and with LF line ends. Raises: OSError, UnicodeDecodeError."""
-    with open(path, encoding="utf-8-sig") as file:
-        return file.read()
+    return Path(path).read_text(encoding="utf-8-sig")
 
 
 def parse(text: str, *, strict: bool = True) -> HubFile:

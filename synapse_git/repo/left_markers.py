@@ -15,7 +15,7 @@ from collections.abc import Mapping
 from contextlib import closing
 from typing import NamedTuple
 
-from synapse_git.base import files, repo_paths
+from synapse_git.base import files, os_paths, repo_paths
 from synapse_git.repo import git, index_rows, lfs, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects
@@ -89,7 +89,7 @@ def in_files(here: Checkout) -> list[LeftMarker]:
 
 
 def _read(root: str, path: str) -> bytes:
-    return files.read_or_empty(f"{root}/{os.fsdecode(repo_paths.to_bytes(path))}", _MAX_FILE_BYTES)
+    return files.read_or_empty(os_paths.full(root, path), _MAX_FILE_BYTES)
 
 
 def _staged_blobs(repository: git.Repository) -> dict[str, tuple[str, str]]:

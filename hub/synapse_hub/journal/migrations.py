@@ -15,6 +15,7 @@ import sqlite3
 import tempfile
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
+from pathlib import Path
 
 import msgspec
 
@@ -71,8 +72,7 @@ def current_export(path: str) -> Iterator[str]:
 
 def _convert(path: str, target: str) -> None:
     """Verify the checksum, but not the hash chain, and write ``target``. CRLF and a byte order mark are accepted."""
-    with open(path, "rb") as file:
-        lines = file.read().removeprefix(codecs.BOM_UTF8).strip().splitlines()
+    lines = Path(path).read_bytes().removeprefix(codecs.BOM_UTF8).strip().splitlines()
     marker = msgspec.json.decode(lines[0], type=_FormatHeader)
     formats.check(path, marker.synapse_git_journal, _JSON_LINES_FORMAT)
 

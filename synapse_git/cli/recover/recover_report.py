@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 import click
 
 from synapse_git.agents import agent_names
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import repo_paths, row_lists, texts
 from synapse_git.base.errors import EXIT_CHECKOUT, CheckoutError
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
@@ -73,9 +73,8 @@ def show(context: Context, result: Restoration, choice: Sequence[str]) -> None:
 def _problem_lines(context: Context, result: Restoration, choice: Sequence[str]) -> list[str]:
     lines = list(result.problems)
     lines += [f"{repo_paths.show(failure.version.path)} was not restored: {failure.why}" for failure in result.failed]
-    if len(lines) > _SHOWN:
-        lines[_SHOWN:] = [f"and {len(lines) - _SHOWN} more were not restored"]
-    return lines + _unmergeable_advice(context, result.failed, choice)
+    shown = row_lists.capped(lines, _SHOWN, "and {} more were not restored")
+    return shown + _unmergeable_advice(context, result.failed, choice)
 
 
 def _document(one: Recovered) -> dict[str, Any]:

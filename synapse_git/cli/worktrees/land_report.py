@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from typing import Any
 
 from synapse_git.agents import agent_names
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import repo_paths, row_lists, texts
 from synapse_git.cli.common import output, path_display, worktree_setup
 from synapse_git.cli.common.context import Context
 from synapse_git.landing.model.invocation import Conflict, LandContext, Progress
@@ -147,11 +147,8 @@ def _commit_lines(commits: Sequence[UnmergedCommit]) -> Iterator[str]:
     yield from _first_commits([commit for commit in commits if not commit.source])
 
 
-def _first_commits(commits: Sequence[UnmergedCommit]) -> Iterator[str]:
-    for commit in commits[:_MAX_LISTED_COMMITS]:
-        yield commit.shown
-    if len(commits) > _MAX_LISTED_COMMITS:
-        yield f"and {len(commits) - _MAX_LISTED_COMMITS} more"
+def _first_commits(commits: Sequence[UnmergedCommit]) -> list[str]:
+    return row_lists.capped([commit.shown for commit in commits], _MAX_LISTED_COMMITS, "and {} more")
 
 
 def _commit_document(commit: UnmergedCommit) -> dict[str, str | None]:

@@ -8,7 +8,7 @@ import signal
 
 import click
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import os_paths, repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, UsageError
 from synapse_git.base.interruptions import interruptible
 from synapse_git.cli.common import output, progress_line
@@ -147,9 +147,5 @@ def _document(preparation: Preparation, original: str, root: str) -> dict[str, o
         "submodules": preparation.filled,
         "left_out": preparation.left_out(),
     }
-    document: dict[str, object] = {"worktree": _wire(root), "original": _wire(original)}
-    return document | {key: [*map(_wire, paths)] for key, paths in lists.items()}
-
-
-def _wire(path: str) -> repo_paths.WirePath:
-    return repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(path)))
+    document: dict[str, object] = {"worktree": os_paths.to_wire(root), "original": os_paths.to_wire(original)}
+    return document | {key: [*map(os_paths.to_wire, paths)] for key, paths in lists.items()}

@@ -9,13 +9,12 @@ second run finishes the job.
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from synapse_git.base import files, path_lists, repo_paths, texts
+from synapse_git.base import files, os_paths, path_lists, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused, SynapseError
 from synapse_git.base.interruptions import interruptible
 from synapse_git.changes.commit import adjustments, committing
@@ -190,8 +189,8 @@ class Split:
         """Ask the hub to move the changes to the worktree at ``root``. ``paths`` are the checkout's changed files."""
         work, request = self.work, self.request
         body = {
-            "root": to_wire(work.tree.root),
-            "worktree": to_wire(root),
+            "root": os_paths.to_wire(work.tree.root),
+            "worktree": os_paths.to_wire(root),
             "writer": request.writer,
             "agent": request.agent,
             "force": request.force,
@@ -243,10 +242,6 @@ class Split:
                 yield f"{PREPARE_RUN.key} failed with exit status {status}. To run it again there: synapse-git prepare"
         except (CheckoutError, OSError) as error:
             yield str(error)
-
-
-def to_wire(full: str) -> repo_paths.WirePath:
-    return repo_paths.to_wire(repo_paths.from_bytes(os.fsencode(full)))
 
 
 def _state(root: str, paths: Sequence[str]) -> object | None:

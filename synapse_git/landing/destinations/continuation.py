@@ -17,6 +17,7 @@ from synapse_git.landing.destinations.push_target import Target
 from synapse_git.landing.destinations.rewrites import Rewrites
 from synapse_git.landing.model.branches import Branch
 from synapse_git.repo import commit_lists, earlier_tips, ref_lists, reflogs
+from synapse_git.repo.branch_refs import FETCHED
 from synapse_git.repo.commit_lists import Commit
 from synapse_git.repo.reflogs import RefMove
 
@@ -25,7 +26,6 @@ AMENDS = ("commit (amend)", "fixup: updating ")
 
 _MAX_REFLOG_ENTRIES = 1000
 _CHERRY_PICKS = ("cherry-pick", "commit (cherry-pick)")
-_REMOTES = "refs/remotes/"
 
 
 def moves_since(common_dir: str, log: Sequence[RefMove], pushed: str) -> list[RefMove]:
@@ -93,8 +93,8 @@ def _other_branches(common_dir: str, target: Target) -> list[str]:
     A branch that contains the whole pushed branch is excluded. It is a backup, or is stacked on top, so it is no reason
     to allow replacing the pushed commits.
     """
-    containing_refs = ref_lists.tips(common_dir, _REMOTES, containing=[target.tip])
-    patterns = [f"*/{target.name}", *(ref.removeprefix(_REMOTES) for ref in containing_refs)]
+    containing_refs = ref_lists.tips(common_dir, FETCHED, containing=[target.tip])
+    patterns = [f"*/{target.name}", *(ref.removeprefix(FETCHED) for ref in containing_refs)]
     return [*(f"--exclude={pattern}" for pattern in patterns), "--remotes"]
 
 

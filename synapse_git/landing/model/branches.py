@@ -16,13 +16,11 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.landing.model import first_checkout, heads
 from synapse_git.merging import merged_branches
 from synapse_git.repo import checkout, commit_lists, git, ref_lists, reflogs, refs
-from synapse_git.repo.branch_refs import FETCHED, Ref
+from synapse_git.repo.branch_refs import FETCHED, LOCAL, Ref
 from synapse_git.repo.checkout import Checkout
 
 if TYPE_CHECKING:
     from synapse_git.merging.inherited_commits import UnmergedCommit
-
-_HEADS = "refs/heads/"
 
 
 class Branch(NamedTuple):
@@ -71,7 +69,7 @@ class Pull(NamedTuple):
     @property
     def name(self) -> str:
         """The short form of ``ref``, such as ``origin/main``."""
-        return self.ref.removeprefix(FETCHED if self.is_fetched else _HEADS)
+        return self.ref.removeprefix(FETCHED if self.is_fetched else LOCAL)
 
     @property
     def is_fetched(self) -> bool:
@@ -85,7 +83,7 @@ def read(here: Checkout) -> dict[str, Branch]:
     root_of = {head.ref: root for root, head in head_of.items()}
     by_name = {}
     for ref, commit, root, upstream in ref_lists.local_branches(here.common_dir):
-        name = ref.removeprefix(_HEADS)
+        name = ref.removeprefix(LOCAL)
         by_name[name] = Branch(name, commit, _real_root(root, here) or root_of.get(ref, ""), upstream, ref)
     roots_with_branch = {branch.root for branch in by_name.values()}
     for root, git_dir in checkouts.items():
@@ -132,7 +130,7 @@ def head_refs(common_dir: str) -> dict[str, str]:
 def tip(common_dir: str, name: str) -> str:
     """Return the commit of a branch, or '' if there is no such branch. Raises: CheckoutError."""
     if not os.path.isabs(name):
-        return git.commit_id(common_dir, _HEADS + name)
+        return git.commit_id(common_dir, LOCAL + name)
     git_dir = git_dirs(common_dir).get(name)
     return refs.head(git_dir) if git_dir else ""
 
@@ -151,7 +149,7 @@ def pick(branches: dict[str, Branch], name: str) -> Branch:
 
 def of_ref(ref: Ref, known: Mapping[str, Branch]) -> Branch:
     """Return the `Branch` for a local or remote-tracking ref. ``known`` has the local branches by name."""
-    if ref.name.startswith(_HEADS) and ref.short in known:
+    if ref.name.startswith(LOCAL) and ref.short in known:
         return known[ref.short]
     return Branch(ref.short, ref.commit, "", "", ref.name)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from synapse_git.base import files, repo_paths, texts
+from synapse_git.base import files, repo_paths, row_lists, texts
 from synapse_git.merging import secret_files
 from synapse_git.merging.attributes import Attributes
 from synapse_git.repo.checkout import Checkout
@@ -41,9 +41,7 @@ def of_files(here: Checkout, states: Mapping[str, str]) -> list[str]:
             shown.extend(lines)
         elif state in ("UU", "AA"):
             shown.append("  It may be binary, or resolved already. Check its content before you stage it.")
-    if len(shown) > _MAX_LINES:
-        return [*shown[:_MAX_LINES], f"and {len(shown) - _MAX_LINES} more lines. Read the files for those"]
-    return shown
+    return row_lists.capped(shown, _MAX_LINES, "and {} more lines. Read the files for those")
 
 
 def _marked_lines(path: str) -> Iterator[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
-from synapse_git.base import path_lists, repo_paths, texts
+from synapse_git.base import path_lists, repo_paths, row_lists, texts
 from synapse_git.landing.model import branches, uncommitted_files
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.invocation import LandContext
@@ -111,10 +111,8 @@ def emptied_commits(here: Checkout, branch: Branch, main: Branch, rebased: str) 
     dropped = listed(branch.commit, f"^{main.commit}", f"^{last_merged}") - listed(f"{main.commit}..{rebased}")
     base = main.shown.partition("/")[2] if main.ref.startswith("refs/remotes/") else main.shown
     subjects = [texts.safe(subject, most=100) for _, subject in dropped.elements()]
-    notes = [f'dropped "{subject}": {base} already has its change' for subject in subjects[:_NAMED_COMMITS]]
-    if len(subjects) > _NAMED_COMMITS:
-        notes.append(f"and {len(subjects) - _NAMED_COMMITS} more such commits")
-    return notes
+    notes = [f'dropped "{subject}": {base} already has its change' for subject in subjects]
+    return row_lists.capped(notes, _NAMED_COMMITS, "and {} more such commits")
 
 
 def new_commits(here: Checkout, branch: Branch, main: Branch) -> Iterator[str]:

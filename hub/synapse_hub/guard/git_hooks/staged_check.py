@@ -6,6 +6,7 @@ Most of the check is skipped if the user commits while nobody else holds a claim
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from synapse_git.repo import guard_settings, operations
 from synapse_git.repo.checkout import Checkout
@@ -20,28 +21,20 @@ from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.transport.hook_call import HookCall
 
 
+@dataclass(eq=False)
 class StagedCheck:
     """The main check that Git's commit hooks run.
 
-    When an agent with tool hooks commits, ``on_agents_commit`` is called with the agent's name and the PID of its Git
+    When an agent with tool hooks commits, ``_on_agents_commit`` is called with the agent's name and the PID of its Git
     process.
     """
 
-    def __init__(
-        self,
-        sessions: Sessions,
-        claims: ClaimChecks,
-        checks: ChangeChecks,
-        after_commit: AfterCommit,
-        guard_log: GuardLog,
-        on_agents_commit: Callable[[str, int], None],
-    ) -> None:
-        self._sessions = sessions
-        self._claims = claims
-        self._checks = checks
-        self._after_commit = after_commit
-        self._log = guard_log
-        self._on_agents_commit = on_agents_commit
+    _sessions: Sessions
+    _claims: ClaimChecks
+    _checks: ChangeChecks
+    _after_commit: AfterCommit
+    _log: GuardLog
+    _on_agents_commit: Callable[[str, int], None]
 
     def check(self, call: HookCall, author: Author, here: Checkout) -> list[str]:
         """Check the commit, and return the remarks for its author. Raises: Denied, SynapseError."""

@@ -12,6 +12,7 @@ from __future__ import annotations
 import logging
 import os
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
 from functools import partial
 
 from msgspec.structs import replace
@@ -44,27 +45,19 @@ Scope = Callable[[str], bool]
 log = logging.getLogger("synapse_hub")
 
 
+@dataclass(eq=False)
 class Handoffs:
     """The service that passes lines to a successor, and moves the automatic claims on their files.
 
     Do not call its methods on the event loop.
     """
 
-    def __init__(
-        self,
-        services: Services,
-        checkouts: Checkouts,
-        sessions: Sessions,
-        histories: Histories,
-        presence: Presence,
-        after: AfterAdoption,
-    ) -> None:
-        self._presence = presence
-        self._services = services
-        self._checkouts = checkouts
-        self._sessions = sessions
-        self._histories = histories
-        self._after = after
+    _services: Services
+    _checkouts: Checkouts
+    _sessions: Sessions
+    _histories: Histories
+    _presence: Presence
+    _after: AfterAdoption
 
     def pass_lines(self, outer: Checkout, giver: str, successor: str, scope: Scope = lambda _: True) -> list[str]:
         """Pass the giver's lines in a checkout and its submodules, and return the files. Raises: SynapseError."""

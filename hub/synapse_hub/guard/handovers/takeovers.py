@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from synapse_git.agents import agent_tasks, ended_holders, pending_calls
@@ -34,25 +35,16 @@ from synapse_hub.service.services import Services
 from synapse_hub.watch.histories import Histories
 
 
+@dataclass(eq=False)
 class Takeovers:
     """The service that carries out takeovers. Do not call its methods on the event loop."""
 
-    def __init__(
-        self,
-        services: Services,
-        loop: EventLoop,
-        sessions: Sessions,
-        histories: Histories,
-        handoffs: Handoffs,
-        consent: TakeoverConsent,
-    ) -> None:
-        self._services = services
-        self._claims = services.claims
-        self._loop = loop
-        self._sessions = sessions
-        self._histories = histories
-        self._handoffs = handoffs
-        self._consent = consent
+    _services: Services
+    _loop: EventLoop
+    _sessions: Sessions
+    _histories: Histories
+    _handoffs: Handoffs
+    _consent: TakeoverConsent
 
     def take_over(self, here: Checkout, actor: str, name: str) -> TakenOver:
         """Give the session of ``actor`` the task of the session ``name``. Raises: Rejected, SynapseError."""
@@ -119,9 +111,9 @@ class Takeovers:
         Claims that belong to a running command are left out, because they stay with that command.
         """
         # These are claims on names of things that are not files. They have nothing to do with the parameter ``name``.
-        name_claims = [claim for claim in self._claims.names() if claim.namespace == here.namespace()]
+        name_claims = [claim for claim in self._services.claims.names() if claim.namespace == here.namespace()]
         held = []
-        for claim in (*self._claims.around(here.namespace(), here.tree()), *name_claims):
+        for claim in (*self._services.claims.around(here.namespace(), here.tree()), *name_claims):
             belongs_to_command = claim.process or claim.kind in (ClaimKind.COMMAND, ClaimKind.LANDING)
             if is_called(claim.owner, name) and not belongs_to_command:
                 held.append(claim)
@@ -138,20 +130,20 @@ class Takeovers:
         explicit = {}
         for claim in self._held(here, name):
             if claim.kind is ClaimKind.AUTOMATIC:
-                self._loop.wait(self._claims.end_all([claim]))
+                self._loop.wait(self._services.claims.end_all([claim]))
             else:
-                explicit[claim.key] = self._claims.state().claims.get(claim.key, claim)
+                explicit[claim.key] = self._services.claims.state().claims.get(claim.key, claim)
         moved, freed = [], []
         for claim in explicit.values():
-            self._loop.wait(self._claims.hand_over(claim, successor))
-            now_held = {held.key: held for held in self._claims.owned(successor)}
+            self._loop.wait(self._services.claims.hand_over(claim, successor))
+            now_held = {held.key: held for held in self._services.claims.owned(successor)}
             if claim.key in now_held:
-                moved.append(self._claims.document(now_held[claim.key]))
+                moved.append(self._services.claims.document(now_held[claim.key]))
             else:
                 # The handoff was refused, which happens while the predecessor still holds an overlapping claim. End the
                 # claim instead. Its checkpoint is kept.
-                self._loop.wait(self._claims.end_all([claim]))
-                freed.append(self._claims.document(claim))
+                self._loop.wait(self._services.claims.end_all([claim]))
+                freed.append(self._services.claims.document(claim))
         return moved, freed
 
     def _expired(self, name: str) -> list[str]:

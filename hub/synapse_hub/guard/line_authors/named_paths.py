@@ -44,9 +44,10 @@ def relative(root: str, paths: Iterable[str]) -> list[str]:
     return [path for path in inside if path and ".git" not in path.split("/")]
 
 
-def is_same(here: Checkout, typed: str, full: str) -> bool:
-    """Return true if the absolute path ``typed``, as a tool call wrote it, leads to the file ``full`` in ``here``.
+def is_same(here: Checkout, full: str, directory: str, typed: str) -> bool:
+    """Return true if the path ``typed``, as a tool call wrote it, leads to the file ``full`` in ``here``.
 
-    ``full`` must have its symlinks resolved.
+    A relative path starts at ``directory``. ``full`` must have its symlinks resolved.
     """
-    return here.fold(full) in map(here.fold, resolved([os.path.normpath(typed)]))
+    absolute = os.path.join(directory, os.path.expanduser(typed))
+    return here.fold(full) in map(here.fold, resolved([os.path.normpath(absolute)]))

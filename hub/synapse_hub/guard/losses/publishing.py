@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
 from weakref import WeakKeyDictionary
 
 from synapse_git.agents import consent
@@ -36,31 +37,22 @@ from synapse_hub.watch.watched_checkout import WatchedCheckout
 _RECOUNT_LOSSES_S = 300.0
 
 
+@dataclass(eq=False)
 class Publisher:
     """The link from the edit histories to the rest of the hub.
 
-    ``on_changes`` is called with a checkout's changes after they have been checked against the claims.
+    ``_on_changes`` is called with a checkout's changes after they have been checked against the claims.
     """
 
-    def __init__(
-        self,
-        services: Services,
-        loop: EventLoop,
-        checkouts: Checkouts,
-        reports: LossReports,
-        lines: LineClaims,
-        on_changes: Callable[[Checkout, Sequence[RecordedChange]], None],
-        approved_calls: ApprovedCalls,
-    ) -> None:
-        self._approved_calls = approved_calls
-        self._lines = lines
-        self._on_changes = on_changes
-        self._services = services
-        self._loop = loop
-        self._checkouts = checkouts
-        self._reports = reports
-        # For each checkout: the history's revision and the time interval in which its losses were last counted.
-        self._counted_at: WeakKeyDictionary[WatchedCheckout, tuple[int, float]] = WeakKeyDictionary()
+    _services: Services
+    _loop: EventLoop
+    _checkouts: Checkouts
+    _reports: LossReports
+    _lines: LineClaims
+    _on_changes: Callable[[Checkout, Sequence[RecordedChange]], None]
+    _approved_calls: ApprovedCalls
+    # For each checkout: the history's revision and the time interval in which its losses were last counted.
+    _counted_at: WeakKeyDictionary[WatchedCheckout, tuple[int, float]] = field(default_factory=WeakKeyDictionary)
 
     def publish(self, history: RepositoryHistory, one: WatchedCheckout) -> bool:
         """Process the new changes in the checkout ``one``. Return false if some must wait. Raises: SynapseError."""

@@ -18,7 +18,7 @@ import msgspec
 
 from synapse_git.agents import agent_names
 from synapse_git.agents.agent_names import session_of
-from synapse_git.base import texts
+from synapse_git.base import row_lists, texts
 from synapse_git.base.bounded import trim
 from synapse_git.base.repo_paths import from_wire, show
 from synapse_git.landing.model import state as landing_state
@@ -289,12 +289,10 @@ def _also_changes(other: str, conflict: Conflict) -> str:
 
 
 def _describe_breaks(subject: str, other: str, conflict: Conflict) -> list[str]:
-    lines = [f"synapse-git: {subject} will break when it is merged with {other}. Git will not notice this:"]
+    heading = f"synapse-git: {subject} will break when it is merged with {other}. Git will not notice this:"
     theirs = wording.name(conflict.theirs) if conflict.theirs.is_base else "that branch"
-    lines += [f"  {break_wording.describe(item, 'your work', theirs)}" for item in conflict.breaks[:_MAX_BREAKS]]
-    if len(conflict.breaks) > _MAX_BREAKS:
-        lines.append(f"  and {len(conflict.breaks) - _MAX_BREAKS} more:  synapse-git conflicts")
-    return lines
+    rows = [f"  {break_wording.describe(item, 'your work', theirs)}" for item in conflict.breaks]
+    return [heading, *row_lists.capped(rows, _MAX_BREAKS, "  and {} more:  synapse-git conflicts")]
 
 
 def _narrowed(conflict: Conflict, items: Sequence[Clash | Break]) -> Conflict:

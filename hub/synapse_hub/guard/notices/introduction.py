@@ -11,7 +11,7 @@ from collections import defaultdict
 from functools import partial
 
 from synapse_git.agents import agent_tasks
-from synapse_git.base import path_lists, repo_paths, texts
+from synapse_git.base import path_lists, repo_paths, row_lists, texts
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.changes.uncommitted.checkout_work import names_of
 from synapse_git.history.storage import turns
@@ -169,11 +169,8 @@ def _left_overs(sessions: Sessions, work: WorkOwners, agent: str, here: Checkout
         return session.written if session else 0.0
 
     newest_first = sorted(files, key=ended_at, reverse=True)
-    lines = []
-    for name in newest_first[:_MAX_SESSIONS]:
-        lines.append(f"An ended session, {name}, left uncommitted work in {texts.few(files[name])}.")
-    if len(files) > _MAX_SESSIONS:
-        lines.append(f"So did {len(files) - _MAX_SESSIONS} more.")
+    rows = [f"An ended session, {name}, left uncommitted work in {texts.few(files[name])}." for name in newest_first]
+    lines = row_lists.capped(rows, _MAX_SESSIONS, "So did {} more.")
     if files:
         name = newest_first[0]
         if turns.newest(recorder.store, name):

@@ -38,10 +38,8 @@ def news(event: Event, reader: Reader) -> News | None:
         # `moved` means that nothing was refused, because the files had already changed. The text for a push does not
         # say "refused", because the push went ahead if the policy is only to warn.
         case GuardDenied(moved=False, action="push"):
-            kind, text = (
-                "conflict",
-                f"wanted to push {_event_paths(event)}: {_holders(event, reader, 'is')} working on it",
-            )
+            kind = "conflict"
+            text = f"wanted to push {_event_paths(event)}: {_holders(event, reader, 'is')} working on it"
         case GuardDenied(action=constants.DECLINED_ACTION):
             kind, text = "refused", f"asked you, and was declined: “{event.reason_text}”"
         # The event has a `reason_text` if the cause was not a claim.
@@ -53,10 +51,8 @@ def news(event: Event, reader: Reader) -> News | None:
             kind, text = "override", _override_text(event, reader)
         # With `may_be_own`, the claim's holder may have made the edit itself.
         case ForeignEditSeen(may_be_own=False) if not _is_allowed_user_edit(event):
-            kind, text = (
-                "conflict",
-                f"changed {_event_paths(event)} while {_holders(event, reader, 'was')} working on it",
-            )
+            kind = "conflict"
+            text = f"changed {_event_paths(event)} while {_holders(event, reader, 'was')} working on it"
         # A loss that the user approved is left out, because the approval has its own entry.
         case WorkLost(approved=False):
             lost = f"{reader.work_of(event.owners)} in {_format_paths(event.paths, event.paths_total)}"

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from synapse_git.base import path_lists, repo_paths, texts
+from synapse_git.base import path_lists, repo_paths, row_lists, texts
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.changes.undo.request import UndoRequest, UndoResult
@@ -143,9 +143,7 @@ def _reasons(request: UndoRequest, outcome: UndoResult) -> list[str]:
             dependents.add(dependent)
         places_by_reason.setdefault(reasons.explain(left, request.writer), []).append(_place(left.path, left.line))
     rows = [f"{texts.few(places)}: {reason}." for reason, places in places_by_reason.items()]
-    if len(rows) > _MAX_REASONS:
-        return [*rows[:_MAX_REASONS], f"And {len(rows) - _MAX_REASONS} more."]
-    return rows
+    return row_lists.capped(rows, _MAX_REASONS, "And {} more.")
 
 
 def _place(path: str, line: int) -> str:

@@ -10,30 +10,29 @@ from __future__ import annotations
 import os
 import unicodedata
 from collections.abc import Callable, Collection, Iterable
+from dataclasses import dataclass, field
 
 from synapse_git.base import files, repo_paths
 from synapse_git.repo.git_objects import GitObjects
 
 
+@dataclass(eq=False)
 class LetterCase:
     """Resolves the spelling of paths in one checkout.
 
     An instance caches directory listings, so use it for only one pass of the recorder. Methods may raise
     `CheckoutError`.
 
-    ``full`` makes a path absolute. ``added`` returns the files that the index has and HEAD lacks, and the directories
+    ``_full`` makes a path absolute. ``_added`` returns the files that the index has and HEAD lacks, and the directories
     above them.
     """
 
-    def __init__(
-        self, objects: GitObjects, head: str, full: Callable[[str], str], added: Callable[[], Collection[str]]
-    ) -> None:
-        self._objects = objects
-        self._head = head
-        self._full = full
-        self._added = added
-        self._listings: dict[str, set[str]] = {}
-        self._committed_names: dict[str, dict[str, list[str]]] = {}
+    _objects: GitObjects
+    _head: str
+    _full: Callable[[str], str]
+    _added: Callable[[], Collection[str]]
+    _listings: dict[str, set[str]] = field(default_factory=dict)
+    _committed_names: dict[str, dict[str, list[str]]] = field(default_factory=dict)
 
     def spelled(self, path: str) -> str:
         """Return the spelling under which the history records the file that ``path`` opens."""

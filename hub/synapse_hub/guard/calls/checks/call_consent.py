@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Sequence
+from dataclasses import dataclass, field
 
 from synapse_git.agents import pending_calls
 from synapse_git.agents.consent import ApprovalItem
@@ -27,19 +28,17 @@ from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.writer import Hub
 
 
+@dataclass(eq=False)
 class CallConsent:
     """The state of the approval for one `ToolCall`."""
 
-    def __init__(
-        self, hub: Hub, checkouts: Checkouts, sessions: Sessions, answers: GivenAnswers, claim_ends: ClaimEnds
-    ) -> None:
-        self._hub = hub
-        self._checkouts = checkouts
-        self._sessions = sessions
-        self._claim_ends = claim_ends
-        self._answers = answers
-        self._suspended: list[ApprovalItem] = []
-        self._refs_before: dict[Checkout, object] = {}
+    _hub: Hub
+    _checkouts: Checkouts
+    _sessions: Sessions
+    _answers: GivenAnswers
+    _claim_ends: ClaimEnds
+    _suspended: list[ApprovalItem] = field(default_factory=list)
+    _refs_before: dict[Checkout, object] = field(default_factory=dict)
 
     def ask(self, approval: ApprovalBeforeCall) -> None:
         """Prepare to ask the user, once the call has passed its checks.
