@@ -18,10 +18,12 @@ from synapse_git.repo.branch_refs import Ref
 from synapse_git.repo.mainlines import Mainlines
 from synapse_git.repo.remotes import RemoteBranch
 
+REFS = "refs/prefetch/synapse"
+
 
 def folder(branch: RemoteBranch) -> str:
     """Return the folder that has the branch's prefetched refs, including the outdated ones."""
-    return f"refs/prefetch/synapse/{branch.short}"
+    return f"{REFS}/{branch.short}"
 
 
 def current_ref(lines: Mainlines, branch: RemoteBranch) -> str:

@@ -15,11 +15,13 @@ from pathlib import Path
 
 from synapse_git.repo.remotes import RemoteBranch
 
+FOLDER = "synapse/pushed-1"
+
 
 def path(common_dir: str, branch: RemoteBranch, commit: str) -> Path:
     """Return the file that exists if ``commit`` was pushed to ``branch``."""
     name = hashlib.sha256(os.fsencode(f"{branch.short} {commit}")).hexdigest()
-    return Path(common_dir, "synapse", "pushed-1", name)
+    return Path(common_dir, FOLDER, name)
 
 
 def add(common_dir: str, branch: RemoteBranch, commit: str) -> None:

@@ -29,7 +29,17 @@ from synapse_git.isolation.alone import places as private_copies
 from synapse_git.isolation.prepare import prepared_state
 from synapse_git.landing.model import state as landing_state
 from synapse_git.merging import merged_cache, taken_sides
-from synapse_git.repo import checkout, checkout_ids, fork_points, git, lfs, setup_scope
+from synapse_git.repo import (
+    checkout,
+    checkout_ids,
+    fork_points,
+    git,
+    lfs,
+    prefetches,
+    push_marks,
+    ref_lists,
+    setup_scope,
+)
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.setup_scope import LeftAlone
 from synapse_hooks.agents import install as agent_hooks
@@ -314,6 +324,9 @@ def _forget_ids(context: Context, here: Checkout) -> _KeptFiles:
     except SynapseError as error:
         why = f"the hub cannot say whether anything is claimed here: {error}"
     why = why or _remove_landing_state(here)
+    shutil.rmtree(f"{here.common_dir}/{push_marks.FOLDER}", ignore_errors=True)
+    for ref in ref_lists.tips(here.common_dir, prefetches.REFS, missing="empty"):
+        git.output(here.common_dir, "update-ref", "--no-deref", "-d", ref)
     for git_dir in git_dirs:
         agent_names.forget_default_agent(git_dir)
         if not why:
