@@ -56,9 +56,10 @@ def test_commands_inside_a_run_cannot_end_its_task(box, repo):
     box.done("git", "config", "synapse.guard.releaseOn", "commit")
     steps = """echo more >>src/a.py && git commit -qam step && synapse-git renew && synapse-git release --all &&
         ! synapse-git release && ! synapse-git handoff bob && ! synapse-git run src -- true &&
-        synapse-git run docs -- true && ! synapse-git claim docs -t $SYNAPSE_TASK"""
+        synapse-git run docs -- true && synapse-git claim docs -t $SYNAPSE_TASK && ! synapse-git release src/a.py"""
     ended = box.synapse("run", "src/a.py", "--", "sh", "-c", steps)
     assert ended.code == 0 and "WAIT_CYCLE" in ended.err, ended.text
+    assert "claimed docs, src/a.py" in ended.out
     assert not hub_client.claims(box.env)
 
 

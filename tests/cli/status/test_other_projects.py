@@ -42,6 +42,7 @@ def test_an_agents_log_stays_in_its_project(box, repo):
     SimulatedAgent.started(box, other).run("git commit -q --allow-empty -m 'Bill Acme'")
     box.done("synapse-git", "claim", "c.py", "-t", "own", "--note", "Fix footer")
     agent = SimulatedAgent.started(box)
+    assert "command_answered" in agent.run("synapse-git log --json").text
     for options in ("--all", "--json", "--json -n 50", "--all -v", "-C /", "-C / --json"):
         text = agent.run(f"synapse-git log {options}").text
         assert "Acme" not in text and "elsewhere" not in text, options
