@@ -16,4 +16,5 @@ def path() -> str:
     python = homebrew.stable_path(sys.executable)
     usual = os.path.dirname(python) + "/python3"
     is_virtual = sys.prefix != sys.base_prefix
-    return usual if os.path.exists(usual) and (is_virtual or os.path.samefile(usual, python)) else python
+    has_our_packages = os.path.exists(usual) and (is_virtual or os.path.samefile(usual, python))
+    return usual if has_our_packages else python

@@ -26,7 +26,7 @@ def is_partial(common_dir: str) -> bool:
 def skipping_missing_objects(common_dir: str) -> suppress:
     """Return a context that ends quietly if Git fails in a partial clone, as it does for an object that is missing.
 
-    In any other repository the error is raised.
+    It also hides any other failure of Git there, including a timeout. In a full clone the error is raised.
     """
     errors = [CheckoutError] if is_partial(common_dir) else []
     return suppress(*errors)

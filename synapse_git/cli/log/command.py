@@ -51,7 +51,7 @@ def log(context: Context, limit: int | None, following: bool, everywhere: bool, 
     """Show recent activity in this repository.
 
     It lists turns, commits, undos, losses, recoveries, landings, refusals, declined questions, messages and manual
-    claims, one per line, oldest first. An agent sees only its own project, also with --all or --json.
+    claims, one per line, oldest first. An agent sees only the current project, also with --all or --json.
 
     \b
       synapse-git log                  # recent activity

@@ -91,4 +91,5 @@ def may_be_user(writers: Writers) -> bool:
     ``by_script`` marks a change during an agent's script that the script's text does not explain. The user may have
     pasted a key in those seconds.
     """
-    return any(writer.how != "git" and (writer.doubt or writer.by_script or not writer.agents) for writer in writers)
+    editors = [writer for writer in writers if writer.how != "git"]
+    return any(writer.doubt or writer.by_script or not writer.agents for writer in editors)
