@@ -43,7 +43,10 @@ def note(env: Mapping[str, str], prompt: str) -> None:
 
 
 def copied(env: Mapping[str, str], text: str, secrets: Collection[str]) -> list[str]:
-    """Return what ``text`` has from a prompt, if it is a secret there or is among the ``secrets`` of ``text``."""
+    """Return the secrets in ``text`` that also occurred in a prompt.
+
+    A string counts if it looked like a secret in the prompt, or if it is in ``secrets`` and `note` stored it as a word.
+    """
     key, stored = _read(env)
     hashes = set(stored)
     same_secrets = [word for word in (*secrets, *_words(text)) if hashes and _hash(key, word) in hashes]

@@ -11,7 +11,8 @@ from synapse_git.base import homebrew
 def path() -> str:
     """Return this interpreter as ``python3``, even if it was started as ``python3.15``.
 
-    Outside a virtual environment, ``python3`` may be another version, which lacks our packages. The name stays then.
+    Keep the original name if the interpreter's folder has no ``python3``. Outside a virtual environment, also keep it
+    if ``python3`` is a different interpreter, which may lack our packages.
     """
     python = homebrew.stable_path(sys.executable)
     usual = os.path.dirname(python) + "/python3"

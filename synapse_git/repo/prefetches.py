@@ -35,7 +35,10 @@ def current_ref(lines: Mainlines, branch: RemoteBranch) -> str:
 
 
 def tip(lines: Mainlines, branch: RemoteBranch) -> Ref | None:
-    """Return the remote-tracking ref, with the prefetched commit if that is newer. None if neither was fetched."""
+    """Return the remote-tracking ref, with the prefetched commit if a prefetch has run since the last ordinary fetch.
+
+    Return None if there is neither a remote-tracking ref nor such a prefetch.
+    """
     if commit := git.commit_id(lines.common_dir, current_ref(lines, branch)):
         return Ref(branch.ref, commit, committed_at=0.0, leads_to="", upstream="")
     return lines.refs.get(branch.ref)

@@ -19,7 +19,7 @@ FOLDER = "synapse/pushed-1"
 
 
 def path(common_dir: str, branch: RemoteBranch, commit: str) -> Path:
-    """Return the file that exists if ``commit`` was pushed to ``branch``."""
+    """Return the mark's path. It exists if a push tried to create ``branch`` at ``commit``, or to delete it there."""
     name = hashlib.sha256(os.fsencode(f"{branch.short} {commit}")).hexdigest()
     return Path(common_dir, FOLDER, name)
 

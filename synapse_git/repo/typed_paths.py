@@ -44,7 +44,10 @@ def _refuse_line_range(verb: str, given: str, directory: str) -> None:
 
 
 def is_pattern(given: str, directory: str) -> bool:
-    """Return true if ``given`` has wildcards, and is not the name of a file."""
+    """Return true if ``given`` has wildcards, and is not the name of an existing or tracked file.
+
+    ``?`` and ``[...]`` count as wildcards only if the pattern matches a file or directory.
+    """
     may_have_wildcards = any(sign in given for sign in "*?[") or _CERTAIN.search(given)
     if not may_have_wildcards or os.path.lexists(os.path.join(directory, given)):
         return False

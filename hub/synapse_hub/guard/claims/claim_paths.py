@@ -35,7 +35,10 @@ def spelled(checkouts: Checkouts, state: State, command: TakeClaim) -> tuple[str
 
 
 def _guarded_root(state: State, command: TakeClaim) -> str:
-    """Return the root of the claim's checkout, or '' if the guard is not installed there. The hub runs no Git then."""
+    """Return the root of the claim's checkout, or '' if the guard is not installed there.
+
+    The hub does not run Git in a checkout without the guard.
+    """
     if entry := state.worktrees.get(command.worktree or command.origin):
         entries = [entry]
     else:

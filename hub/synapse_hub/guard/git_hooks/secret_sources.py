@@ -33,10 +33,10 @@ class SecretSources:
         self._env = env
 
     def copied(self, text: str, secrets: Collection[str]) -> list[str]:
-        """Return what ``text`` has from a source, if it looks like a secret in either place.
+        """Return the strings that occur in both ``text`` and a source, and look like a secret in at least one of them.
 
-        ``secrets`` are the parts that look like one in ``text``. In `Shop("8402175f…")` nothing does, but `.env` may
-        have the same word after `API_KEY=`. Raises: CheckoutError.
+        ``secrets`` are the strings that look like secrets in ``text``. The argument in `Shop("8402175f…")` does not,
+        but it is still returned if `.env` has it after `API_KEY=`. Raises: CheckoutError.
         """
         copies = prompt_secrets.copied(self._env, text, secrets)
         copies += [secret for secret in self._secrets if secret in text]
