@@ -1,7 +1,5 @@
 """Define the project's checks, each of which runs in its own environment: ``nox -s lint tests docs wheel``."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import tempfile

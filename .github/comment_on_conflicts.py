@@ -5,8 +5,6 @@ branches. Nothing of a pull request is checked out or run.
 """
 
 # ruff: noqa: S607 - the programs are the runner's
-from __future__ import annotations
-
 import json
 import os
 import subprocess

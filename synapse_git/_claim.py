@@ -8,8 +8,6 @@ background server) itself, a newer copy of this package in a project's virtual e
 and hooks.
 """
 
-from __future__ import annotations
-
 import errno
 import json
 import math

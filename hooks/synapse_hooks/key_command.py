@@ -8,8 +8,6 @@ The command therefore runs in a forked child. A large undo can continue after th
 nor a stalled hub lets the prompt through.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import select

@@ -3,8 +3,6 @@
 The hub runs ``python -m synapse_hooks.pin_guard ROOT`` before an agent changes that setting.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 

@@ -5,8 +5,6 @@ approval. So a context variable holds a "finder", a function that finds the call
 `of` calls it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, suppress
 from contextvars import ContextVar

@@ -1,7 +1,5 @@
 """Submit commands to the hub's writer thread from asyncio code, and await their outcomes."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 

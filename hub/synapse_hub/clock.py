@@ -9,8 +9,6 @@ time. After a reboot, the new anchor skips those days, which would end every lea
 is, and the hub moves the leases forward by as much. See `LeaseClock.skipped_since`.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -7,8 +7,6 @@ The file is in the state directory. Without the file, the hub listens only on it
 itself.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import re

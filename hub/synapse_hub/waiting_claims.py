@@ -7,8 +7,6 @@ A waiting request reserves nothing, and ends when its client disconnects. Nothin
 restart, clients ask again.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Callable, Collection, Hashable, Iterable
 

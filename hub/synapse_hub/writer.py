@@ -14,8 +14,6 @@ unless it stayed hidden until the next claim was synced.
 A code after "Spec:" names an invariant in docs/internals/invariants.md.
 """
 
-from __future__ import annotations
-
 import logging
 import queue
 import threading

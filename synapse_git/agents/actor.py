@@ -6,8 +6,6 @@ a claim on some files while its command executes. The "holder" of the run is who
 `agent_names` finds and stores these records. `changes.uncommitted.relations` decides how two actors are related.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 A "turn" is an agent's work on one prompt.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Literal, NamedTuple

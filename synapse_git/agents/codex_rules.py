@@ -3,8 +3,6 @@
 Our hook runs wait commands itself. Codex applies its rules only after the hook, so we must check them first.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Mapping, Sequence

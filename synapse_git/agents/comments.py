@@ -5,8 +5,6 @@ files in the state directory, and no API route of the hub (our background server
 sandbox relay, MCP tools and other hubs.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The advice for two working agents whose changes can only be committed together."""
 
-from __future__ import annotations
-
 from synapse_git.base import texts
 
 

@@ -5,8 +5,6 @@ file of the session, and locks that file while it runs. At the session's next pr
 has not seen yet.
 """
 
-from __future__ import annotations
-
 import os
 import zlib
 from collections.abc import Mapping

@@ -4,8 +4,6 @@ A session usually has a generated name, such as ``claude-1``. A "chosen name" is
 sessions may use it in succession. A "turn" is an agent's work on one prompt.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Recognize the hooks that any release of ours has put into a coding agent's settings."""
 
-from __future__ import annotations
-
 import json
 
 from synapse_git.agents.agent_program import AgentProgram

@@ -3,8 +3,6 @@
 Our hook grants permission to run any command that `parse` accepts. So `parse` must accept only these exact commands.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 from typing import NamedTuple

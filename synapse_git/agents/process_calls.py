@@ -4,8 +4,6 @@ The user's approval applies to one tool call only. So a Git hook or a command mu
 compare the start times and command lines of the process's ancestors with the agent's recorded calls.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

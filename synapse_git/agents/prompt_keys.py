@@ -5,8 +5,6 @@ to treat a prompt as a key, and answers the prompt hook with a `KeyOrder`. The h
 and blocks the prompt. This way, files never change for a prompt that also reaches the model.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping, Sequence

@@ -4,8 +4,6 @@ Only keyed hashes are stored, in one private file for all sessions: the session 
 that was given it. The file lies among the agents' tasks, and is expired and erased with them.
 """
 
-from __future__ import annotations
-
 import hmac
 import os
 import re

@@ -6,8 +6,6 @@ A run that the user starts may generate a name, and put it in SYNAPSE_AGENT. The
 before its process. That word is the only way to tell a generated name from a name that the user has chosen.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from synapse_git.base import texts

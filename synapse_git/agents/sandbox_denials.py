@@ -3,8 +3,6 @@
 This module turns the rules in Claude Code's settings into patterns in the syntax of ``.gitignore``. Start at `read`.
 """
 
-from __future__ import annotations
-
 import glob
 import os
 import re

@@ -4,8 +4,6 @@ The approval covers only those changes. They are recorded as counts of tokens ra
 tool call may run a formatter before it commits. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 import zlib
 from collections import Counter

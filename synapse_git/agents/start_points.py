@@ -4,8 +4,6 @@ Say ``git commit && git push`` is refused at the push. The commit has been made,
 Comparing the repository with the call's `StartPoint` reveals that.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from typing import NamedTuple

@@ -4,8 +4,6 @@ A hook asks the hub (the background server) about a call before the call runs. T
 long. The counts are kept in a file, so this module works without a hub.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Mapping

@@ -4,8 +4,6 @@ Some coding agents tell our hooks where a prompt came from, such as the user or 
 name for that origin.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 from contextlib import suppress

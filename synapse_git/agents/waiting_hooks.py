@@ -12,8 +12,6 @@ An `Unread` is one agent's store of unread comments. A comment's ``remark`` is i
 Functions may raise `OSError` and `NewerFile`.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import time

@@ -1,7 +1,5 @@
 """Keep a dictionary from growing without bound."""
 
-from __future__ import annotations
-
 from typing import Any
 
 

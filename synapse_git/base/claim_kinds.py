@@ -3,8 +3,6 @@
 The kind is stored as a prefix of the task's id, such as ``auto:``, so that hubs of all releases agree on it.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 
 from synapse_git.base import constants

@@ -1,7 +1,5 @@
 """Tell text from binary content, by our own rule and by Git's."""
 
-from __future__ import annotations
-
 from typing import TypeGuard
 
 _BYTES_THAT_GIT_CHECKS = 8000

@@ -1,7 +1,5 @@
 """Give a context variable a value for the length of a ``with`` block."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar

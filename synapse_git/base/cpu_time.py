@@ -1,7 +1,5 @@
 """Distinguish a process that is slow, because the machine is busy, from a process that hangs."""
 
-from __future__ import annotations
-
 import os
 import sys
 import time

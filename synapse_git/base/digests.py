@@ -1,7 +1,5 @@
 """Hash small data without loading OpenSSL, which would add 3 ms to a command that hashes a few source files."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from functools import cache

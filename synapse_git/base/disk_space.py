@@ -3,8 +3,6 @@
 SQLite reports a full disk as an I/O error, and a log file on that disk cannot record anything.
 """
 
-from __future__ import annotations
-
 import os
 
 from synapse_git.base import layout, repo_paths

@@ -1,7 +1,5 @@
 """Parse lengths of time as people type them."""
 
-from __future__ import annotations
-
 import re
 
 _MAX_SECONDS = 1e12

@@ -5,8 +5,6 @@ expected outcome, so the hub sends it as data: a problem document (RFC 9457) wit
 exist only on the client's side, to carry a failure to the point where the process exits.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """File operations that not every system or file system has, each with a fallback."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

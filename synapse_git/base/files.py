@@ -1,7 +1,5 @@
 """Helpers to read files without blocking forever, to write them atomically, and to lock them."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

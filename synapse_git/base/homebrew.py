@@ -1,7 +1,5 @@
 """Paths that survive ``brew upgrade``."""
 
-from __future__ import annotations
-
 import os
 
 

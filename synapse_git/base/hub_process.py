@@ -4,8 +4,6 @@ The hub is the user's background server. The hub, the hooks and the command line
 cannot disagree about these paths. A parameter named ``state`` is the directory that `state_dir` returns.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

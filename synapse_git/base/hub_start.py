@@ -5,8 +5,6 @@ client may be a hook that must exit before the hub is up. The next client then f
 instead of starting a second one.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Match patterns in the syntax of ``.gitignore``, where there is no worktree in which to ask Git."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Handle SIGINT (Ctrl-C), SIGTERM and SIGHUP in commands that must clean up. Use it only in the main thread."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager

@@ -4,8 +4,6 @@ We never use pygit2's network code, and reading the certificates takes time and 
 fails if the system has no certificates, or if ``SSL_CERT_FILE`` and ``SSL_CERT_DIR`` name paths that do not exist.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Look up a value in a parsed JSON or TOML document of unknown shape."""
 
-from __future__ import annotations
-
 
 def get(document: object, *keys: str) -> object:
     """Return the value under these nested keys, or None if there is none.

@@ -1,7 +1,5 @@
 """Convert between paths as `os` takes them, in the locale's encoding, and paths in JSON."""
 
-from __future__ import annotations
-
 import os
 
 from synapse_git.base import repo_paths

@@ -1,7 +1,5 @@
 """Name this process's Python in a way that survives an upgrade, for hooks, the service, and the hub's restart."""
 
-from __future__ import annotations
-
 import os
 import sys
 

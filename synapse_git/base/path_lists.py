@@ -1,7 +1,5 @@
 """Name several paths in a message."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from synapse_git.base import repo_paths, texts

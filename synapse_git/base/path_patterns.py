@@ -3,8 +3,6 @@
 Commands take ``./data``, ``~/shop/data`` and ``/home/ana/shop/data``, so people write those in settings too.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterable

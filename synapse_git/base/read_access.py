@@ -7,8 +7,6 @@ A sandbox on macOS denies access with an error. A sandbox on Linux mounts someth
 placeholder over a file, and an empty tmpfs over a directory.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import stat

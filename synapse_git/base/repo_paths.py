@@ -4,8 +4,6 @@ A path here is a `str` that is relative to the worktree's root. It is separated 
 empty parts. The root itself is ``""``. Bytes that are not valid UTF-8 are represented as surrogates (PEP 383).
 """
 
-from __future__ import annotations
-
 import binascii
 from collections.abc import Collection, Iterable, Iterator
 

@@ -1,7 +1,5 @@
 """Shorten a list of rows for display."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 

@@ -3,8 +3,6 @@
 When the other machine writes a file there, a file watcher on this machine gets no event.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping

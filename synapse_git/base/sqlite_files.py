@@ -1,7 +1,5 @@
 """Recognise a SQLite database, and the sidecar files that SQLite keeps beside it."""
 
-from __future__ import annotations
-
 from synapse_git.base import files
 
 HEADER = b"SQLite format 3\0"

@@ -4,8 +4,6 @@ An agent can write to a checkout, and could put a fake `git` there for the hub t
 absolute paths, and never inside a checkout.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Mapping

@@ -5,8 +5,6 @@ no verdict, for example because it is offline, the change is allowed with a warn
 ``synapse.guard.ownerDown = refuse`` refuses the change instead.
 """
 
-from __future__ import annotations
-
 from synapse_git.base import texts
 
 REASONS = ("OWNER_UNREACHABLE", "NOT_AUTHORISED", "UNGOVERNED", "EXPIRED", "JOURNAL_UNAVAILABLE", "QUOTA_EXCEEDED")

@@ -1,7 +1,5 @@
 """Inspect the URL of a hub (our background server) without a DNS lookup."""
 
-from __future__ import annotations
-
 import re
 
 _LOOPBACK = re.compile(r"https://(127(\.\d+){3}|localhost|\[::1\]):\d+")

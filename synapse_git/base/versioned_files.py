@@ -3,8 +3,6 @@
 A file in a newer format than this release knows is never read, replaced or deleted. A damaged file counts as missing.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import time

@@ -1,7 +1,5 @@
 """Have another process clean up if this one is killed."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

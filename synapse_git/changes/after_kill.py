@@ -4,8 +4,6 @@ The command's watchdog process runs this module as ``python -m … ROOT GIT_DIR 
 names of the killed command's temporary files.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from contextlib import closing

@@ -3,8 +3,6 @@
 The "base" is the long-lived branch, such as main, that the checkout's branch will be merged into. Nothing here fetches.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from contextlib import suppress
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The interface through which code below the command line sees the running command."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Protocol
 

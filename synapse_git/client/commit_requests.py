@@ -6,8 +6,6 @@ If several agents wait for each other in a cycle, one of them makes a "joint com
 The functions that contact the hub may raise `Refused` and `HubUnreachable`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Literal
 

@@ -4,8 +4,6 @@ Say Ana claims a.py, starts Ben in a tool call or through `synapse-git run`, and
 waits for a claim on a.py, neither can continue. The hub cannot see this cycle, so the client checks for it.
 """
 
-from __future__ import annotations
-
 from synapse_git.agents import agent_names
 from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base import texts

@@ -4,8 +4,6 @@
 her agent still runs, and a crashed agent answers no message.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

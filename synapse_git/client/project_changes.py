@@ -4,8 +4,6 @@ Claims (reservations of files) are made within a project, which is identified by
 the machine joins or leaves a team. A waiting command must then ask in the new project.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

@@ -7,8 +7,6 @@ notices when the claim is lost, and releases the claim at the end.
 The hub identifies a claim by its "task" id and by the "namespace", which is the name of the project.
 """
 
-from __future__ import annotations
-
 import math
 import threading
 import time

@@ -1,7 +1,5 @@
 """Register worktrees with the hub (our background server), so that agents can claim files in them."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Open a checkout's edit history outside the hub, and bring it up to date."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Mapping
 from contextlib import suppress

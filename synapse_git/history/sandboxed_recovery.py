@@ -3,8 +3,6 @@
 `recover` announces the files that it is about to write, so that its writes are not recorded as edits or losses.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 

@@ -3,8 +3,6 @@
 This applies to agents whose edits our hooks report. A "claim" reserves a file for one agent. Start at `read`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from enum import IntEnum

@@ -3,8 +3,6 @@
 The ``of_…`` functions choose what to compare, and `patch` produces the diff.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from contextlib import closing

@@ -4,8 +4,6 @@ Start reading at `rebase`. If Git's rebase would disturb somebody else in the ch
 job instead. It works like a pull, and combines the commits in a temporary worktree.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from synapse_git.isolation.environment import lock_files

@@ -4,8 +4,6 @@ If Ben starts his branch from Ana's unmerged branch, he "inherits" her commits. 
 land her commits too, even those that she has since dropped.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from synapse_git.agents import agent_names

@@ -1,7 +1,5 @@
 """Choose an order for merging ("landing") branches into main, so that as many as possible have no conflict."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from synapse_git.landing.model.branches import Branch

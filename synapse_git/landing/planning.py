@@ -4,8 +4,6 @@ A `Destination` is where a branch would go: onto a local branch such as main, or
 is also called the branch's "base". Importing this module loads pygit2.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 

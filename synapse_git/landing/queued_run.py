@@ -5,8 +5,6 @@ works in the other direction, like ``git pull``. It skips the queue for a dry ru
 the caller's own worktree.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager

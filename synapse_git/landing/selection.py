@@ -3,8 +3,6 @@
 In each function, ``known`` maps the names of the local branches to the branches.
 """
 
-from __future__ import annotations
-
 import os
 
 from synapse_git.base import repo_paths

@@ -1,7 +1,5 @@
 """Tell a `land` command that waits in the queue which landing is running, and since when."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 Python needs no list here, because its `builtins` module has the names.
 """
 
-from __future__ import annotations
-
 _JAVASCRIPT = """
     AbortController Array Blob Boolean Buffer CustomEvent Date Document Element Error Event EventTarget Exclude File
     FormData Function Headers Image Intl JSON Map Math Node Number Object Omit Partial Pick Promise Proxy Range

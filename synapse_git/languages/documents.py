@@ -5,8 +5,6 @@ malformed, or that would take too much time or memory. The parsers are slow to l
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 

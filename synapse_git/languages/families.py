@@ -4,8 +4,6 @@ A family is a group of languages whose files can use each other's names, such as
 needs an entry in `FAMILIES`.
 """
 
-from __future__ import annotations
-
 import builtins
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 A file with an unknown extension counts as code, because the rules for code are the stricter ones.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 

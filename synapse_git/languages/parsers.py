@@ -3,8 +3,6 @@
 Each parser is imported when it is first used.
 """
 
-from __future__ import annotations
-
 import json
 import posixpath
 from collections.abc import Callable, Collection, Iterable, Iterator

@@ -5,8 +5,6 @@ So this module finds each line's `Anchor`: the line that encloses it, or that it
 brackets and headings. Rows count from 0.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Collection, Iterable, Sequence

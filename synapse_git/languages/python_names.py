@@ -8,8 +8,6 @@ name, and ``REACHES`` reads a member or passes a keyword. ``IMPORTS`` takes a na
 imported module.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from bisect import bisect_left

@@ -4,8 +4,6 @@ The entry points are `declarations` and `uses`. The `symbols` module documents t
 the name of the class that a definition is in, or '' at module level.
 """
 
-from __future__ import annotations
-
 import ast
 import builtins
 import re

@@ -3,8 +3,6 @@
 The tree-sitter grammar is too lenient to decide whether code is valid: it accepts an empty block and a stray indent.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

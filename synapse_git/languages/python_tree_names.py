@@ -8,8 +8,6 @@ name, and ``REACHES`` reads a member or passes a keyword. ``IMPORTS`` takes a na
 imported module.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

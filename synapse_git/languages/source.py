@@ -4,8 +4,6 @@ Two features use it. One splits a file's changes for a partial commit, and check
 other looks for merges that have no conflict but break the code. Rows count from 0.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from enum import Enum, auto
 from typing import NamedTuple, Protocol

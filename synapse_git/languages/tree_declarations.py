@@ -4,8 +4,6 @@ Start at `read`. The `symbols` module documents the result. In this file, ``owne
 that a member belongs to, or '' for other definitions.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

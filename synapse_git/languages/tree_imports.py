@@ -1,7 +1,5 @@
 """Extract the imports from a tree-sitter tree of JavaScript, TypeScript, Go, Rust or Java."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -7,8 +7,6 @@ Java, because their grammars use similar names for most nodes.
 name, and ``REACHES`` reads a member. ``IMPORTS`` takes a name from a module, and ``LOADS`` names an imported module.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from itertools import islice

@@ -4,8 +4,6 @@ Tree-sitter finds a parent or a sibling by descending from the root. A long chai
 makes an equally deep tree. Walking up from each of its names would then take cubic time.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Callable
 from functools import cached_property

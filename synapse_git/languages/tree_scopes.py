@@ -3,8 +3,6 @@
 Where the rules are unclear, a variable is given the wider scope.
 """
 
-from __future__ import annotations
-
 import re
 
 from synapse_git.languages.source import Scopes

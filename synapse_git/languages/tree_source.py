@@ -4,8 +4,6 @@
 continues, or that it decorates. Rows count from 0.
 """
 
-from __future__ import annotations
-
 import importlib
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence

@@ -4,8 +4,6 @@ Start at `Uses.of`. Local variables and builtins are left out. In ``cart.total``
 "qualifier" and ``total`` the "member".
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator
 from functools import cache

@@ -7,8 +7,6 @@ thousands of new commits. So cheap checks first rule out the commits that cannot
 A "position" is an index into `MainLog.commits`: main's commits that touch the branch's files, oldest first.
 """
 
-from __future__ import annotations
-
 import stat
 from collections import Counter
 from contextlib import ExitStack

@@ -4,8 +4,6 @@ Each version is parsed into a tree of releases and their sections, and each sect
 stays under the headings where its author put it. Start at `with_both_entries`. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import math
 from codecs import BOM_UTF8
 from collections import Counter

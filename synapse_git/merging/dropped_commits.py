@@ -8,8 +8,6 @@ The result only decides whether to ask or warn the user, never whether to delete
 `CheckoutError`.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple

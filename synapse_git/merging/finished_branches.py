@@ -4,8 +4,6 @@ A forge such as GitHub deletes the remote branch once it has merged the pull req
 there, we cannot prove that the local branch was merged. It would then seem to conflict with main for ever.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from synapse_git.agents import agent_names

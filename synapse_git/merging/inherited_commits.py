@@ -10,8 +10,6 @@ Otherwise the ``git rebase main`` that `land` advises would end the protection.
 The "base" is the branch to merge into. Its "counterpart" is origin/main for main, and the reverse.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import cache
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """List the commits of main that touch a branch's files, following those files through renames."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from contextlib import suppress
 

@@ -3,8 +3,6 @@
 That is slow to work out, and the result for a given pair of commits never changes.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 from contextlib import suppress

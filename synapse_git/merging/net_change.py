@@ -6,8 +6,6 @@ reports a conflict, although nothing is missing.
 Importing this module loads pygit2.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections import Counter

@@ -3,8 +3,6 @@
 Their names differ, so Git merges them without a conflict.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping
 

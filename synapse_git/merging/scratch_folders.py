@@ -1,7 +1,5 @@
 """Private temporary folders for merges that must not touch the repository."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import tempfile

@@ -4,8 +4,6 @@ A branch is merged, and a later commit on main restores some of the old lines. T
 lacks. Start at `MergedChange.taken_back`. Importing this module loads pygit2.
 """
 
-from __future__ import annotations
-
 import re
 import stat
 from collections import Counter

@@ -7,8 +7,6 @@ in the file, which Git had merged cleanly. The agent may intend this, so we refu
 Functions may raise `CheckoutError`.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from contextlib import closing

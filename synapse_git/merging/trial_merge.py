@@ -4,8 +4,6 @@ Git itself does the merging, so every object format and ref backend is supported
 directory that is removed afterwards.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import re

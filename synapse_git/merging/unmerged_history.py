@@ -3,8 +3,6 @@
 A commit is unmerged if the base branch lacks it. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from synapse_git.repo import commit_lists

@@ -5,8 +5,6 @@ packages `merging.trials` and `merging.outlines` both report their results in th
 another machine's unmerged changes, as line ranges.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """Turn a hub's JSON document into its type."""
 
-from __future__ import annotations
-
 import msgspec
 
 from synapse_git.base.constants import RESTART_HUB

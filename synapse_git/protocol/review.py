@@ -4,8 +4,6 @@ A "writer" is an agent or the user. A "turn" is an agent's work on one prompt. I
 data could not be read.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Literal
 

@@ -3,8 +3,6 @@
 A "writer" is an agent or the user. Each view adds its own fields in subclasses.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from enum import StrEnum
 

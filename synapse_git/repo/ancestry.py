@@ -3,8 +3,6 @@
 With ``missing="empty"``, a function returns '' instead of raising if Git cannot find a revision.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Literal
 

@@ -7,8 +7,6 @@ such as main, which has a local and a remote-tracking ref. The code calls a main
 Nothing here fetches. Start reading at `measure`.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from synapse_git.base import texts

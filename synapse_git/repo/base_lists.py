@@ -3,8 +3,6 @@
 The setting is in a tracked file, so it can be read from a checkout or from a branch's last commit.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from contextlib import closing

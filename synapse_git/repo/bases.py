@@ -7,8 +7,6 @@ All code that compares, merges or removes a branch asks `Bases.of`. Only `synaps
 its option ``--into``, the open pull request, and the lower branch in a stack of branches.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from enum import StrEnum
 from typing import NamedTuple

@@ -4,8 +4,6 @@ This also detects a branch that is only a local copy of a remote branch. A "main
 main.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Collection, Iterator, Sequence

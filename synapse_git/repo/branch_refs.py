@@ -1,7 +1,5 @@
 """List branches with one Git process."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterable

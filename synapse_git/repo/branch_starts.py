@@ -4,8 +4,6 @@
 branches that this commit came from.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from functools import cached_property

@@ -5,8 +5,6 @@ identified by a "namespace". It names its worktree by a "tree" id, and its files
 module provides all three. The "guard" is our set of Git hooks.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Iterable, Mapping

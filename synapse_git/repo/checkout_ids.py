@@ -12,8 +12,6 @@ A repository may be mounted both on a host and in containers, each with its own 
 called a "side".
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Mapping
 from contextlib import suppress

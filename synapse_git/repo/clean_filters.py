@@ -1,7 +1,5 @@
 """Find the clean filters that Git cannot run in an environment, as when its PATH lacks git-lfs."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 

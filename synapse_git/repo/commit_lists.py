@@ -4,8 +4,6 @@
 all other options. Commits come newest first, unless an option changes the order.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Literal, NamedTuple, TypedDict, Unpack
 

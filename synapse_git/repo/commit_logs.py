@@ -4,8 +4,6 @@ The arguments ``revisions`` and ``walk`` select the commits, as they do in `comm
 `CheckoutError`.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from typing import Literal, NamedTuple, Unpack

@@ -1,7 +1,5 @@
 """Follow a file through the renames that Git finds between two commits."""
 
-from __future__ import annotations
-
 from functools import cache
 
 from synapse_git.base import repo_paths

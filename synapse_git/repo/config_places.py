@@ -11,8 +11,6 @@ edit history (our record of changes to files) would copy files that the user's c
 ``HOME`` is not stored. People change it to give an agent another account, and do not mean to drop our settings.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Mapping
 from functools import lru_cache

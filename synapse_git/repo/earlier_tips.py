@@ -3,8 +3,6 @@
 This starts no process, unless the repository stores its refs in a reftable.
 """
 
-from __future__ import annotations
-
 import re
 from itertools import pairwise
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """List the files in which two commits differ, each as the later commit has it."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths

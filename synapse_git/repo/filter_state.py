@@ -4,8 +4,6 @@ git-crypt is a Git filter that encrypts files. It looks for its keys only in the
 new git dir has none.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -6,8 +6,6 @@ fork point is the first commit in that chain which is also in the chain of a lon
 Start reading at `find`. Answers are cached on disk until one of the long-lived branches moves.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress

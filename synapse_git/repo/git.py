@@ -8,8 +8,6 @@ This matters in the hub, our background server, which runs outside the agents' s
 exempt.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import time

@@ -3,8 +3,6 @@
 We let ``git config --list`` do the parsing, so includes and their conditions apply exactly as they do for Git.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import threading

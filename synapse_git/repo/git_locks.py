@@ -1,7 +1,5 @@
 """Tell whether a running Git may hold a lock file. Importing this loads psutil."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 

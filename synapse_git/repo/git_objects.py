@@ -3,8 +3,6 @@
 Git reads every object format and ref backend, and a lookup costs no process start.
 """
 
-from __future__ import annotations
-
 import os
 import select
 import stat

@@ -6,8 +6,6 @@ project may commit. The tracked file can only make the policy stricter.
 Start reading at `read`.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress

@@ -4,8 +4,6 @@
 ``core.hooksPath`` at that folder.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import shlex

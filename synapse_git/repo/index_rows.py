@@ -1,7 +1,5 @@
 """Parse the entries of an index, as ``git ls-files -z`` lists them with ``--stage`` or ``--unmerged``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

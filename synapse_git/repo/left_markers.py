@@ -6,8 +6,6 @@ matter whether a merge, a rebase, a cherry-pick or a stash caused the conflict.
 Functions may raise `CheckoutError`.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections import Counter

@@ -3,8 +3,6 @@
 A "pointer" is the short text that Git stores in place of a large file's content.
 """
 
-from __future__ import annotations
-
 import glob
 import os
 import re

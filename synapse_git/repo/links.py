@@ -1,7 +1,5 @@
 """Find the files that symbolic links lead to. Whoever claims a link means the file that an edit of it would change."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The settings under which Git's housekeeping commands, such as `read-tree` and `worktree add`, run no hook."""
 
-from __future__ import annotations
-
 import os
 
 # The hooks that those commands can start.

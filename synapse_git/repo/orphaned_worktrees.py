@@ -3,8 +3,6 @@
 The record is the directory ``.git/worktrees/NAME``. Without it, Git no longer works in the worktree.
 """
 
-from __future__ import annotations
-
 import os
 
 from synapse_git.base import layout, texts

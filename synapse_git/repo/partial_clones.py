@@ -1,7 +1,5 @@
 """Detect shallow and partial clones, and list the objects that they lack. Functions may raise `CheckoutError`."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection
 from contextlib import suppress

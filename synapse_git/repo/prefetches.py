@@ -10,8 +10,6 @@ remote-tracking ref, and the FETCH_HEAD files. After such a fetch, `tip` looks f
 Functions may raise `CheckoutError`.
 """
 
-from __future__ import annotations
-
 from synapse_git.base import digests, files
 from synapse_git.repo import checkout, git
 from synapse_git.repo.branch_refs import Ref

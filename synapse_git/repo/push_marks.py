@@ -6,8 +6,6 @@ deleted from the remote, so a withdrawn branch then looks as if it had never bee
 A mark is an empty file. The ``pre-push`` hook makes it, and so cannot know whether the push will succeed.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Find the remote branch to which a local branch was pushed, as last fetched. Nothing here uses the network."""
 
-from __future__ import annotations
-
 import os
 
 from synapse_git.repo import earlier_tips, reflogs, refs

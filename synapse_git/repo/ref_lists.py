@@ -4,8 +4,6 @@ Ref names are full names, such as ``refs/heads/main``, unless a docstring says o
 of refs or a glob, as in ``git for-each-ref``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Literal, NamedTuple
 

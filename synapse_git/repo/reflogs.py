@@ -1,7 +1,5 @@
 """Read whole reflogs through Git. If you need only the newest entries, `refs` has cheaper functions."""
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
 from collections.abc import Collection, Sequence

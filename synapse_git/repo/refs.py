@@ -4,8 +4,6 @@ The files backend is read directly, without starting a process. With reftable we
 list of tables changes. Every function may then raise `git.GitFailed` or `git.GitTimeout`.
 """
 
-from __future__ import annotations
-
 import glob
 import os
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Look up a repository's remotes and their branches, as last fetched. Nothing here uses the network."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Hook managers such as pre-commit stash the unstaged changes while their checks r
 that time the changes look lost, although they are not. Importing this module loads psutil.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterator

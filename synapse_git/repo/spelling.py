@@ -5,8 +5,6 @@ answers keep the folded form. Texts for users and agents should show the real sp
 or in HEAD if the file was deleted.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterable, Mapping

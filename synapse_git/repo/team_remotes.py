@@ -1,7 +1,5 @@
 """Find the remotes of a clone that lead to its team's repository, and not to a fork or a mirror."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 

@@ -5,8 +5,6 @@ prefix. So `land` has Git lock each temporary worktree, with `MARK` as the reaso
 writes in the worktree's git dir.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from contextlib import suppress

@@ -8,8 +8,6 @@ A record names the repository's id and the inode of its git dir. So it follows a
 the same disk, and covers its linked worktrees. It covers neither a copy, nor a new repository at the same path.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Mapping
 from contextlib import suppress

@@ -3,8 +3,6 @@
 The commands and the hub both use `claimable`, so a claim over HTTP protects what the command's claim does.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Helpers for inspecting a worktree without side effects, and for naming its files on Git's command line."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Iterable, Sequence

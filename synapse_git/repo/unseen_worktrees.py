@@ -4,8 +4,6 @@ Such a worktree need not be gone. It may be on a disk that is not mounted, or be
 the repository at another path. ``git worktree prune`` would delete its index and HEAD. This module does not run Git.
 """
 
-from __future__ import annotations
-
 import os
 from typing import NamedTuple
 

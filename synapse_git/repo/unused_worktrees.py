@@ -1,7 +1,5 @@
 """Tell from Git's own files whether a linked worktree has been abandoned."""
 
-from __future__ import annotations
-
 import time
 
 from synapse_git.base import files

@@ -3,8 +3,6 @@
 `git_confinement` turns them off. This module tells commands and messages which those are.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from functools import partial

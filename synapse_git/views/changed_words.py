@@ -1,7 +1,5 @@
 """Find the words that differ between a removed line of a patch and the added line that replaces it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from difflib import SequenceMatcher

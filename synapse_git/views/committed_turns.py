@@ -3,8 +3,6 @@
 The edit history does not link the user's commits to turns. So this module compares the turn's lines with HEAD.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES

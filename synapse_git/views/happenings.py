@@ -4,8 +4,6 @@ They are read from the edit history and from the landing results. A "turn" is an
 is the merge of a branch by `synapse-git land`.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from contextlib import closing, suppress

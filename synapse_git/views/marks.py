@@ -4,8 +4,6 @@ A "mark" is a key for some subject, such as a failed landing, with a Unix time. 
 up to that time. Marks are stored in the state directory, so they survive a restart of the hub.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Mapping

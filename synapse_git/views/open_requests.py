@@ -3,8 +3,6 @@
 A "turn" is the agent's work on one prompt.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import closing
 

@@ -4,8 +4,6 @@ Agents can also call the HTTP route that creates a link, so a link alone must no
 ("grant") is therefore a private file, which `synapse-git web` writes only when the user runs it.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 from collections.abc import Mapping

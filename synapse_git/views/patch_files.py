@@ -1,7 +1,5 @@
 """Parse a patch into its files and their numbered lines."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

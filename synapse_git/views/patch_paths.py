@@ -1,7 +1,5 @@
 """Decode file names as Git writes them in a patch."""
 
-from __future__ import annotations
-
 import codecs
 import re
 

@@ -1,7 +1,5 @@
 """Choose how a text refers to the user: as "you", or as "the user" if a coding agent reads the text."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ One refused tool call can leave two events. The first says that somebody else's 
 the way. The second comes from the rule that then refused the call.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from synapse_git.base.claim_kinds import ClaimKind

@@ -1,7 +1,5 @@
 """Read several worktrees in parallel, so that a slow worktree does not delay the others."""
 
-from __future__ import annotations
-
 import contextvars
 import queue
 import threading

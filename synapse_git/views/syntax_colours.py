@@ -6,8 +6,6 @@ Pygments runs in a child process. Its patterns can take minutes on unusual text,
 the hub (the server process) for that long.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -4,8 +4,6 @@ A host such as GitHub refuses to merge such a pull request even if only the chan
 pushed the branch has often finished.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple

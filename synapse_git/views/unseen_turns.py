@@ -5,8 +5,6 @@ prompt. It is dealt with once the user has committed, undone or landed its chang
 itself, the turn is listed until it is pushed, and for a day at most.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import time

@@ -3,8 +3,6 @@
 A name is short and unique, and does not depend on which process asks for it first.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

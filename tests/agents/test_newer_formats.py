@@ -1,7 +1,5 @@
 """State files about agents that a newer release wrote are left unchanged, and the error names the file."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

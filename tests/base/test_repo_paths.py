@@ -3,8 +3,6 @@
 Overlap is checked against a simple model that represents a path as a tuple of its components.
 """
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

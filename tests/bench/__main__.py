@@ -1,7 +1,5 @@
 """Run the benchmarks that are named as arguments, or all of them, and print one table."""
 
-from __future__ import annotations
-
 import contextlib
 import importlib
 import sys

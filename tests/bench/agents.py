@@ -1,7 +1,5 @@
 """Measure the hook that a coding agent waits for before each edit. The baseline is starting Python."""
 
-from __future__ import annotations
-
 import json
 import sys
 

@@ -4,8 +4,6 @@ Git uses several threads, and the hub does part of the command's work. So each c
 which includes the hub's.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import statistics

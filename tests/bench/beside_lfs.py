@@ -4,8 +4,6 @@ Three clones of one repository take turns: one with plain Git, one with Git LFS,
 and the team's owner listen on loopback. Each command runs as a process of its own, and is timed by the wall clock.
 """
 
-from __future__ import annotations
-
 import itertools
 import shutil
 import sys

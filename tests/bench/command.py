@@ -3,8 +3,6 @@
 The baseline for `claim` is starting Python. For most other commands it is `--version`.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 import subprocess

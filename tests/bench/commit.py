@@ -3,8 +3,6 @@
 During the commit and the rebase, another agent holds a claim in the repository.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import resource

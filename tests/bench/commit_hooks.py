@@ -4,8 +4,6 @@ The two programs run alternately, each with its own hub and repository. The firs
 not count. The row for lint-staged needs lint-staged and prettier on PATH.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -4,8 +4,6 @@ For accuracy, run ``python -m tests.bench.conflicts REPOSITORY [MERGES]``. It re
 each merged branch, and then the branch that was merged next. The repository itself is not changed.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import tempfile

@@ -1,7 +1,5 @@
 """Measure a claim inside the hub's process, with few and with many other live claims (the *crowd*)."""
 
-from __future__ import annotations
-
 import itertools
 import queue
 from collections.abc import Callable, Iterable, Iterator

@@ -1,7 +1,5 @@
 """Measure a claim when the hub's journal is in PostgreSQL, with and without a synchronous standby."""
 
-from __future__ import annotations
-
 import itertools
 import time
 from collections.abc import Callable

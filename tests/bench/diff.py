@@ -1,7 +1,5 @@
 """Measure ``synapse-git diff`` of one agent's 50 changed files. The baseline is `git diff` plus `--version`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.bench.large import _append, _command, _generated, _start, _text_files

@@ -3,8 +3,6 @@
 The baseline is the last release that did not parse source files.
 """
 
-from __future__ import annotations
-
 import copy
 import statistics
 import time

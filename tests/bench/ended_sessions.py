@@ -3,8 +3,6 @@
 The baseline is the hub's processor time for the same short session in a new repository.
 """
 
-from __future__ import annotations
-
 import time
 
 from tests.bench.measure import Row, hub_processor_s

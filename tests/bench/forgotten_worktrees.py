@@ -1,7 +1,5 @@
 """Measure the hub's resource use with 0, 10 and 100 worktrees that nobody has used for weeks. Linux only."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Compare the processor time of tool calls and commands with 100,000 history entries and with none."""
 
-from __future__ import annotations
-
 import resource
 import statistics
 import time

@@ -1,7 +1,5 @@
 """Measure the processor use of the hub and its child processes while many repositories are idle."""
 
-from __future__ import annotations
-
 import time
 from contextlib import ExitStack
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Compare ``synapse-git land`` as a whole process with the equivalent Git commands."""
 
-from __future__ import annotations
-
 import itertools
 
 from tests.bench.measure import Row, medians, process

@@ -3,8 +3,6 @@
 ``python -m tests.bench.large REPOSITORY`` measures a clone of a real repository instead of generated ones.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import resource

@@ -3,8 +3,6 @@
 The two programs run alternately, each with its own hub and repository.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator
 from contextlib import contextmanager

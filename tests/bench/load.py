@@ -1,7 +1,5 @@
 """Measure durable claims per second from many clients on the hub's socket. The baseline is an empty POST."""
 
-from __future__ import annotations
-
 import json
 import selectors
 import socket

@@ -3,8 +3,6 @@
 The actions that are compared run alternately, so that a burst of load on the machine affects all of them alike.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import shutil

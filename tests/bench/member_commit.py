@@ -3,8 +3,6 @@
 Each release has an owner and a member of its own, and the commits alternate. A colleague holds another file.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator
 from contextlib import contextmanager

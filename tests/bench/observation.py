@@ -1,7 +1,5 @@
 """Measure how soon after its start a hub has received all claims of a peer that has very many."""
 
-from __future__ import annotations
-
 import queue
 import time
 from pathlib import Path

@@ -6,8 +6,6 @@ the formatter. Sixty commits represent an hour of work, but the replay does not 
 ``python -m tests.bench.ordinary_work [REPOSITORY [COMMITS]]`` prints a table, and fails if a loss was recorded.
 """
 
-from __future__ import annotations
-
 import random
 import shlex
 import subprocess

@@ -3,8 +3,6 @@
 The baseline is the same undo as a command.
 """
 
-from __future__ import annotations
-
 import json
 import statistics
 import sys

@@ -4,8 +4,6 @@ This benchmark downloads packages with npm and uv. Disk space counts only files 
 count in full.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -7,8 +7,6 @@ recommends, and repeats that line until it succeeds. The tests only sleep, so se
 once.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import tempfile

@@ -3,8 +3,6 @@
 The baseline is a new repository.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from functools import partial

@@ -1,7 +1,5 @@
 """Measure a hub with many claims or a long journal: its memory, the time of a verdict, and a restart."""
 
-from __future__ import annotations
-
 import queue
 import statistics
 import time

@@ -1,7 +1,5 @@
 """Measure the latency of a claim while many agents have a session open, and the memory for each session."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import statistics

@@ -1,7 +1,5 @@
 """Compare ``synapse-git status`` for 30 worktrees with one `git status` in each."""
 
-from __future__ import annotations
-
 import statistics
 from collections import defaultdict
 from functools import partial

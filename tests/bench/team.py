@@ -3,8 +3,6 @@
 A member forwards its claim to the team's owner. Its commit may be covered by a cached lease.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -1,7 +1,5 @@
 """Measure the processor time of ``turns`` and ``diff --turn`` with 100,000 entries, against ``--version``."""
 
-from __future__ import annotations
-
 import resource
 import statistics
 

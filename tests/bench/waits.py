@@ -1,7 +1,5 @@
 """Measure how soon a waiting claim is granted, and how much many waiters slow down an unrelated claim."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import socket

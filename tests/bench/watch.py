@@ -3,8 +3,6 @@
 The baseline for the delay is the watchfiles library alone.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -6,8 +6,6 @@ command, its hooks, and the hub until the hub is idle again.
 ``python -m tests.bench.worktrees REPOSITORY [ROUNDS]`` measures a clone of a real repository, not a generated one.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import statistics

@@ -3,8 +3,6 @@
 Starting a hub for each test would take most of the tests' time.
 """
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from collections.abc import Iterator

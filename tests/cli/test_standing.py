@@ -1,7 +1,5 @@
 """`status` reports the current state of the Git hooks and of the worktrees."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

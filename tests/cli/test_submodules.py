@@ -1,7 +1,5 @@
 """Commits in a submodule are checked against the superproject's claims, so submodules get the hooks too."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -3,8 +3,6 @@
 Input is either understood or rejected. Printed commands can be pasted into a shell, and paths keep Git's spelling.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Test how the command line parses and formats small values: durations, paths, quoting, tables and log lines."""
 
-from __future__ import annotations
-
 import time
 
 import click

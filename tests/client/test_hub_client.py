@@ -1,7 +1,5 @@
 """Tests for the client when a hub answers badly, late or not at all. They use real sockets and scripted answers."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

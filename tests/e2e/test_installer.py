@@ -1,7 +1,5 @@
 """Tests for ``install.sh``, run as a new user whose home directory has a space in its path."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -3,8 +3,6 @@
 A bare repository and a small HTTP server stand in for GitHub.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys

@@ -3,8 +3,6 @@
 Each is an edit of the source text in a copy of the tree (`tree.copy`).
 """
 
-from __future__ import annotations
-
 from tests.faults.tree import breakage
 
 HUB = "hub/synapse_hub/writer.py"

@@ -1,7 +1,5 @@
 """Run a module of the fault suites in a separate process, on the checkout's source or on a broken copy."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -3,8 +3,6 @@
 Each client has its own connection. `Crowd.run` returns all calls, which `history.check` can then verify.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 import threading

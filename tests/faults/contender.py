@@ -7,8 +7,6 @@ each time it has the name, and a line for each violation. Depending on the seed,
 and comes back, or kills itself.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

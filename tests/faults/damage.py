@@ -1,7 +1,5 @@
 """Damage copies of a journal's directory, to check that the hub either detects the damage or loses nothing."""
 
-from __future__ import annotations
-
 import json
 import os
 import random

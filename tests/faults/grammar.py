@@ -3,8 +3,6 @@
 Each request from `HOSTILE` is wrong in one way. None of them may change the hub's state.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -9,8 +9,6 @@ requests is known, and no solver has to search for one. Two things are checked:
 If a request got no answer, its idempotency key is looked up in the journal to see whether it was applied.
 """
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from collections.abc import Iterable, Iterator, Mapping, Sequence

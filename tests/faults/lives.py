@@ -7,8 +7,6 @@ milliseconds. Each life opens the journal, checks that everything acknowledged i
 claims and releases until it is killed. Only the journal and the `Hub` run, without a socket or a web server.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import random

@@ -7,8 +7,6 @@ Synced data is always on the disk. Of the later writes, the disk may hold none, 
 parts.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import re

@@ -1,7 +1,5 @@
 """Choose how long the fault suites run: a short form with the other tests, or a long form with ``nox -s faults``."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Iterable
 

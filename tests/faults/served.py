@@ -1,7 +1,5 @@
 """Run a hub as a separate process, from the checkout or from a broken copy, so that tests can kill and restart it."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

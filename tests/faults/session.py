@@ -7,8 +7,6 @@ acknowledged. ``check`` reads those lines from stdin and starts a hub on the sam
 whose outcome is unknown, with the same idempotency key, and prints the violations that it finds.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -4,8 +4,6 @@ Run it as ``python -m tests.faults.steady DIRECTORY FIRST COUNT``, so that its d
 printed as soon as it arrives. The process exits without closing the journal, as in a power cut.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

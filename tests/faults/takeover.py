@@ -3,8 +3,6 @@
 Start with `play`, which injects one fault after another while clients send requests.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 import signal

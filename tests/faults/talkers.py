@@ -7,8 +7,6 @@ order. A watermark is the number up to which an agent has acknowledged its messa
 Spec: INV-DG-3, INV-CK-1.
 """
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from collections import Counter

@@ -1,7 +1,5 @@
 """No lease ends early or over a second late when the clock is set, or the machine sleeps or reboots."""
 
-from __future__ import annotations
-
 import random
 import shutil
 import signal

@@ -3,8 +3,6 @@
 Only one process may hold the name at a time, and only with the secret to which the name is bound.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

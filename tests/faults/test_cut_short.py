@@ -1,7 +1,5 @@
 """Installing and uninstalling the Git hooks survive a kill before any one of their file changes."""
 
-from __future__ import annotations
-
 import re
 import signal
 import sys

@@ -4,8 +4,6 @@ The damage must be detected or harmless, so that the hub never continues from a 
 if the journal refuses to open or replays to the same state.
 """
 
-from __future__ import annotations
-
 import random
 import shutil
 import sqlite3

@@ -3,8 +3,6 @@
 The system call fails once or from then on, with an I/O error or a full disk, or the process is killed there.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import shutil

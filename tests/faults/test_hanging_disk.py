@@ -1,7 +1,5 @@
 """A checkout whose disk hangs, as on a lost network mount, does not affect work in other checkouts."""
 
-from __future__ import annotations
-
 import json
 import os
 import time

@@ -1,7 +1,5 @@
 """The answers that many clients get from a repeatedly killed hub match a sequential model."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

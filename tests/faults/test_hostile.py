@@ -1,7 +1,5 @@
 """Malformed, huge and slow requests do not hurt other clients, use much memory, or write to the journal."""
 
-from __future__ import annotations
-
 import os
 import resource
 import socket

@@ -1,7 +1,5 @@
 """kill -9 of the writer at any moment loses nothing that was acknowledged and grants nothing twice."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.faults import broken, child, tree

@@ -1,7 +1,5 @@
 """After a simulated power cut at any moment, the hub starts and has everything that it acknowledged."""
 
-from __future__ import annotations
-
 import random
 import shutil
 import tempfile

@@ -1,7 +1,5 @@
 """``hub import`` without a file salvages what is left of a damaged journal, and repeats no epoch."""
 
-from __future__ import annotations
-
 import os
 import random
 import shutil

@@ -3,8 +3,6 @@
 The hub's deadlines are shortened in a copy of its sources, so that they expire within a test.
 """
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Two hubs share a PostgreSQL journal. No fault of a hub, the database or the network loses a grant."""
 
-from __future__ import annotations
-
 import signal
 import statistics
 import threading

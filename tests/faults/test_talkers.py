@@ -3,8 +3,6 @@
 No acknowledged message may be lost, none may be invented, no watermark may fall, and all agents must see one order.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

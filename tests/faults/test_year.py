@@ -1,7 +1,5 @@
 """A simulated year of use keeps the journal, the hub's tables and the replay at a restart bounded."""
 
-from __future__ import annotations
-
 import os
 import queue
 import sqlite3

@@ -1,7 +1,5 @@
 """Make a copy of the product's sources with deliberate bugs, to show that a test can detect them."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Drivers that perform the steps of `random_work`, with a recorder in this process or with a real hub."""
 
-from __future__ import annotations
-
 import os
 import random
 import signal

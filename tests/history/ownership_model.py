@@ -7,8 +7,6 @@ Sometimes the content cannot show whether a line was retyped, or was moved or re
 writer.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 ADDED, REMOVED = "+", "-"

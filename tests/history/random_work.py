@@ -1,7 +1,5 @@
 """Generate random steps of several writers in a real repository, and check each against `ownership_model`."""
 
-from __future__ import annotations
-
 import os
 import random
 import shlex

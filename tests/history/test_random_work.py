@@ -1,7 +1,5 @@
 """After random steps of several writers, the history and an independent model agree on owners and losses."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

@@ -1,7 +1,5 @@
 """Adding and removing our include at the end of a Git config file, and respecting that file's lock."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import threading

@@ -1,7 +1,5 @@
 """The text of our Git hooks, and how they are distinguished from other people's hooks."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

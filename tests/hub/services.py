@@ -1,7 +1,5 @@
 """Run a hub inside the test's process, with a real journal and a clock that the test sets."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The lease clock is anchored to the system time once per boot, and ignores later changes of it."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The life cycle of a machine's one hub: the first client starts it, and its claims survive kill -9."""
 
-from __future__ import annotations
-
 import json
 import os
 import random

@@ -1,7 +1,5 @@
 """Helpers for testing claims that wait in a running hub."""
 
-from __future__ import annotations
-
 from synapse_hub.core.commands import TakeClaim
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.waiting_claims import Deadline

@@ -1,7 +1,5 @@
 """A journal store that fails on demand, and a helper that waits for the hub's writer to recover."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """A refusal says if the holder has been inactive, and then tells a human how to release the claim by force."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Notes and offers are listed, are limited in number, expire, and survive a restart unchanged."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The hub's collections stay within their limits, both live and after a replay. Spec: INV-RR-2."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -3,8 +3,6 @@
 Each test uses the smallest case in which its check makes a difference.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import sqlite3

@@ -1,7 +1,5 @@
 """Mutual exclusion, fencing and liveness on a running hub, by invariant."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

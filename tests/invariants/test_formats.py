@@ -1,7 +1,5 @@
 """Data that a later release has stored: unknown fields are ignored, and a newer format is refused untouched."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import shutil

@@ -1,7 +1,5 @@
 """Updates, handovers, checkpoints, forced releases and waiting, on a running hub."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Durability, replay and at-most-once on a real journal, by invariant."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sqlite3

@@ -3,8 +3,6 @@
 A letter is a message to one agent, and chat is a message to all. Spec: INV-DG-1, INV-DG-3, INV-CK-1.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

@@ -3,8 +3,6 @@
 The name stays bound while the session is connected, and for an hour afterwards.
 """
 
-from __future__ import annotations
-
 import hashlib
 from pathlib import Path
 from typing import Any

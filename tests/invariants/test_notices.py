@@ -1,7 +1,5 @@
 """The notices that the hub sends to agents about their claims, and the limits that keep a loop from flooding them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

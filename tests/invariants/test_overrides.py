@@ -1,7 +1,5 @@
 """How the hub records an override of a refusal, whether a hook sends it or leaves it in a spool file."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

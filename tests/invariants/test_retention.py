@@ -1,7 +1,5 @@
 """Snapshots, compaction, export and import keep the journal small without losing state."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 import threading

@@ -1,7 +1,5 @@
 """The checks in the hub's HTTP routes, run in process: principals, idempotency keys and input validation."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Hubs that share a journal in PostgreSQL: one leads, and a standby that takes over has the leader's full state."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Iterator

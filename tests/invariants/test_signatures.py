@@ -3,8 +3,6 @@
 The time is passed as an argument, so no test needs a real clock.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

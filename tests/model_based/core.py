@@ -1,7 +1,5 @@
 """The base class of state machines that run the hub's pure core without a hub or a database."""
 
-from __future__ import annotations
-
 from hypothesis.stateful import RuleBasedStateMachine
 
 from synapse_hub.core.commands import Command

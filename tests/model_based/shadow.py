@@ -5,8 +5,6 @@ plain dictionaries, lists and tuples, without indexes. They import neither the p
 algebra, so a bug there shows as a disagreement.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 
 CAP = 128

@@ -1,7 +1,5 @@
 """A state machine that checks the pure core against the shadow model, and the values that it draws."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from hypothesis import strategies as st

@@ -3,8 +3,6 @@
 After each step, the core must have granted what the model grants, and refused what the model refuses.
 """
 
-from __future__ import annotations
-
 from hypothesis import settings
 
 from tests.faults.scale import times

@@ -3,8 +3,6 @@
 Besides the claim commands, the steps include waiting claims, failed journal appends, restarts and crashes.
 """
 
-from __future__ import annotations
-
 import queue
 import shutil
 from collections.abc import Sequence

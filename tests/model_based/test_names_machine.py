@@ -3,8 +3,6 @@
 A name never has two holders, and nobody can use a held name without its secret.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

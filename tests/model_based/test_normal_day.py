@@ -5,8 +5,6 @@ writes is unique, so the files and commits alone show whether uncommitted work w
 commit. The oracle also detects needless refusals, and a branch that is switched while others work on it.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import re

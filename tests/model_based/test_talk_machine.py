@@ -3,8 +3,6 @@
 The size limits are made small so that they are reached. The steps include restarts and snapshots.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -6,8 +6,6 @@ is 1 if any check fails.
 In the scenario, ana has claimed src/b.py, and the user has an uncommitted edit of notes.md. Read `look` first.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re

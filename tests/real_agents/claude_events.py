@@ -4,8 +4,6 @@ A new event often means a new way to run a command or to begin a turn, which the
 Read its description in the SDK's ``sdk.d.ts``. Then install a hook for it, or add it to `NOT_NEEDED` with the reason.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

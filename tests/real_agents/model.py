@@ -4,8 +4,6 @@ It implements Anthropic's Messages, OpenAI's Responses and Chat Completions, and
 only on 127.0.0.1. It finds the next step of a script by counting the tool results in the request.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import re

@@ -4,8 +4,6 @@ In each round, both add, replace or delete a block in two new files. All blocks 
 fail after their first file. The oracle is the text that each call has written, which shows in the files.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 import sys

@@ -1,7 +1,5 @@
 """For each coding agent: how to install it, how to point it at our fake model, and its tools' names."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Runs an agent's interactive interface in a private tmux server, so that a test can type and read there."""
 
-from __future__ import annotations
-
 import shlex
 import sys
 import time

@@ -1,7 +1,5 @@
 """Type `undo`, `redo` and `turns` in an agent's terminal, and look at the files, the screen and the model."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from synapse_git.agents import agent_tasks

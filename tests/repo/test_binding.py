@@ -1,7 +1,5 @@
 """A repository is bound to one hub, and an environment that points to another hub is redirected to it."""
 
-from __future__ import annotations
-
 import os
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Identifying a checkout, and converting paths to the form that claims use, in real repositories."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

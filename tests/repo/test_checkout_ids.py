@@ -3,8 +3,6 @@
 The id is stored twice. It is never regenerated merely because it cannot be read.
 """
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Reading and validating a repository's guard settings. The tracked file can only make them stricter."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Simulates a coding agent's session: it fires the agent's hooks, and performs its tool calls between them."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -4,8 +4,6 @@ The check is strict because some programs run the tool despite a denial if the a
 `read`.
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

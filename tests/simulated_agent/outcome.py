@@ -1,7 +1,5 @@
 """The result of a hook event or a tool call of the simulated agent."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any

@@ -1,7 +1,5 @@
 """The agent programs that can be simulated: their events, and the payloads that they were seen to send."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The ways in which the simulated agent's hook events can reach the hub, from the cheapest to the most real."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Play days against Git. The exit status is 1 if a property is violated, and 130 after Ctrl-C."""
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import multiprocessing

@@ -4,8 +4,6 @@ One tool call writes a block. Its first and last lines have marks. The lines bet
 blocks, so a diff can confuse one block's lines with another's.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 

@@ -4,8 +4,6 @@ Codex edits with patches, and has no dialog for a hook's question. The hook deni
 typing ``allow`` in the chat or by a command in a terminal, and Codex repeats the call.
 """
 
-from __future__ import annotations
-
 import difflib
 import time
 import uuid

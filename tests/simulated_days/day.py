@@ -4,8 +4,6 @@ Each command or tool call is recorded as an `Act`, with snapshots of all reposit
 properties then check that act. Start at `Day.run`.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import random

@@ -1,7 +1,5 @@
 """The cases that the properties deliberately do not judge. The summary counts each, to show blind spots."""
 
-from __future__ import annotations
-
 import enum
 
 

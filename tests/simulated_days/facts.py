@@ -1,7 +1,5 @@
 """The simulation's own record of who did what. The properties compare the product's answers with it."""
 
-from __future__ import annotations
-
 import enum
 from dataclasses import dataclass, field
 from pathlib import Path

@@ -5,8 +5,6 @@ excuse a finding. Each entry names its page of the manual, and is counted in the
 that the properties do not judge.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection
 from typing import NamedTuple

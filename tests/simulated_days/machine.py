@@ -1,7 +1,5 @@
 """A person's machine: a home directory with its own hub, and a clone."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

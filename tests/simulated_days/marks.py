@@ -4,8 +4,6 @@ A mark names the line's writer and is never used again. So a text search shows w
 contains.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections import Counter

@@ -4,8 +4,6 @@ The oracle has a repository of its own that borrows the objects of all others. S
 clone lacks, and asking it changes nothing in a clone.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Read the marks in a patch. It may show one file several times."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """Play the day of one seed."""
 
-from __future__ import annotations
-
 import contextlib
 import inspect
 import random

@@ -1,7 +1,5 @@
 """Find the commands that the product prints for somebody to paste."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Any

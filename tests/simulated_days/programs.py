@@ -1,7 +1,5 @@
 """The one directory on the simulation's PATH: the system's tools, and the ``synapse-git`` under test."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

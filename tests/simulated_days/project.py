@@ -1,7 +1,5 @@
 """Build a world: the servers with some history, a colleague's clone, and each person's guarded clone."""
 
-from __future__ import annotations
-
 import itertools
 import json
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 A question mentions marks by naming their file, commit or stash entry. The user's approval covers only those marks.
 """
 
-from __future__ import annotations
-
 import re
 
 from tests.simulated_days import marks, printed

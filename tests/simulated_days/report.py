@@ -1,7 +1,5 @@
 """What a run prints: each failure as a script, and how often everything was exercised."""
 
-from __future__ import annotations
-
 import textwrap
 from collections import Counter
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """A simulated session of Claude Code. It runs the installed hooks around each tool call, as the real one does."""
 
-from __future__ import annotations
-
 import enum
 import json
 import re

@@ -1,7 +1,5 @@
 """The state of all repositories at one moment, read with plain Git."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass

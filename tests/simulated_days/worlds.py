@@ -3,8 +3,6 @@
 `ROWS` lists the settings, such as the branching model and the kind of clone. A seed draws one value for each.
 """
 
-from __future__ import annotations
-
 import enum
 import random
 from typing import NamedTuple

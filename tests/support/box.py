@@ -1,7 +1,5 @@
 """`Box`: an isolated user account for one test, with its own home, Git identity, hub and environment."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import json

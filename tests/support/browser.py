@@ -1,7 +1,5 @@
 """Drive a headless Chromium: read a page's text, press keys, click buttons and take screenshots."""
 
-from __future__ import annotations
-
 import base64
 import itertools
 import json

@@ -1,7 +1,5 @@
 """An account with five hours of simulated activity by a person and several agents, for tests of the views."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 from typing import Any

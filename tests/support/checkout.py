@@ -3,8 +3,6 @@
 Only the files that Git lists are copied, since other test workers write caches in the checkout meanwhile.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

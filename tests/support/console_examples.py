@@ -1,7 +1,5 @@
 """Read the `console` examples of the docs, and compare them with what a command prints."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """List the Git processes that a command starts."""
 
-from __future__ import annotations
-
 import shlex
 import shutil
 import tempfile

@@ -1,7 +1,5 @@
 """A private Gitea for tests and benchmarks. It listens on 127.0.0.1 only, and has one user."""
 
-from __future__ import annotations
-
 import getpass
 import json
 import shutil

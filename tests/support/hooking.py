@@ -1,7 +1,5 @@
 """Helpers for tests of the Git hooks: install the guard, write hook scripts, and compare directories."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -12,8 +12,6 @@ Tests that are left out are deselected, so a skip always means that this machine
 on the command line runs their slow and serial tests too.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from contextlib import ExitStack
 from unittest import mock

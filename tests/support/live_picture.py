@@ -1,7 +1,5 @@
 """``python -m tests.support.live_picture``: run ``status --watch`` in a terminal, and draw it as ``docs/live.svg``."""
 
-from __future__ import annotations
-
 import tempfile
 from pathlib import Path
 

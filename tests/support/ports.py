@@ -1,7 +1,5 @@
 """Find out whether a server that a test has started is ready."""
 
-from __future__ import annotations
-
 import socket
 
 

@@ -1,7 +1,5 @@
 """A private PostgreSQL server for tests, which runs as an unprivileged user."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

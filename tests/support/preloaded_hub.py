@@ -6,8 +6,6 @@ This applies only to hubs that are started from within the tests' own process. G
 separate processes, start their hubs normally.
 """
 
-from __future__ import annotations
-
 import ctypes
 import gc
 import json

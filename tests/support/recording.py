@@ -3,8 +3,6 @@
 The picture follows the reader's light or dark colours.
 """
 
-from __future__ import annotations
-
 import html
 import os
 import pty

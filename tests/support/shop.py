@@ -1,7 +1,5 @@
 """A small project in which agents have worked for some turns, to look at in the views."""
 
-from __future__ import annotations
-
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.box import Box
 

@@ -1,7 +1,5 @@
 """Time limits that hold on a busy machine."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections import Counter

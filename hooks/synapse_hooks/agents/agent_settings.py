@@ -4,8 +4,6 @@ A setting or an environment variable may turn all hooks off. An agent may also s
 load our hooks from a plugin. Start reading at `why_off`.
 """
 
-from __future__ import annotations
-
 import glob
 import json
 import os

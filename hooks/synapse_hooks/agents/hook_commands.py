@@ -1,7 +1,5 @@
 """Build the shell commands by which coding agents start our hook, and the JSON entries that hold those commands."""
 
-from __future__ import annotations
-
 from synapse_git.agents.agent_program import AgentProgram, Entry
 from synapse_git.agents.own_hooks import LAUNCHER
 from synapse_git.client.hook_protocol import WAIT

@@ -4,8 +4,6 @@ Start reading at `run_verb`. The end of the file packages the hooks as a plugin 
 script that the hooks start. A "record" notes a configuration file that we have changed.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Mapping, Sequence

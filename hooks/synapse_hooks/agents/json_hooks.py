@@ -4,8 +4,6 @@ The file belongs to the user, and may have comments and trailing commas. To keep
 serialises the parsed file again. It only inserts text and cuts text out. Start reading at `JsonHooks`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Collection, Sequence

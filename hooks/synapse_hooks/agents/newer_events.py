@@ -1,7 +1,5 @@
 """Find the hook events that the installed version of an agent does not know yet, and would complain about."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Mapping

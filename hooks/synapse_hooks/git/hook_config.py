@@ -7,8 +7,6 @@ whatever ``core.hooksPath`` says. Git's global and system configuration files ar
 A repository may be shared between a host and a container. Each is a "side" with its own installation and include.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import time

@@ -6,8 +6,6 @@ names each later one. The list is in the hook itself, and not in our folder of t
 may write to that folder.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

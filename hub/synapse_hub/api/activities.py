@@ -1,7 +1,5 @@
 """The HTTP routes that report what each agent is doing, and that record the end of an agent's wait."""
 
-from __future__ import annotations
-
 import asyncio
 
 from starlette.requests import Request

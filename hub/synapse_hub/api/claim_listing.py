@@ -5,8 +5,6 @@ hub has granted, and those that an owner has granted to this machine. Another hu
 With ``machines=other``, a client gets the rest: the claims that an owner has granted to other machines.
 """
 
-from __future__ import annotations
-
 import base64
 import heapq
 from collections.abc import Iterable

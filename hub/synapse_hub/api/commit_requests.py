@@ -4,8 +4,6 @@ Say Ana wants to commit, but her changes depend on Ben's uncommitted changes. He
 the hub. If Ben also asks to commit, one of them may make a joint commit for both.
 """
 
-from __future__ import annotations
-
 import msgspec
 from starlette.requests import Request
 from starlette.responses import Response

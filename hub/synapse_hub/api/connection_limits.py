@@ -7,8 +7,6 @@ On a WebSocket (a "session"), uvicorn reads all that arrives before the applicat
 and empty fragments could use time and memory without ever forming a message. `SessionProtocol` limits those.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

@@ -3,8 +3,6 @@
 A hook script normally reaches the hub through named pipes. `ask` serves the hooks that cannot use the pipes.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from starlette.background import BackgroundTask

@@ -6,8 +6,6 @@ collecting garbage and trimming the heap give back only a third of the growth.
 `RestartPolicy` decides when to restart, and `HubUse.is_idle` says whether a restart would disturb anybody.
 """
 
-from __future__ import annotations
-
 import resource
 import time
 from collections.abc import Callable

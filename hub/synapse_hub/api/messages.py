@@ -3,8 +3,6 @@
 In a team, a message may be forwarded to a "peer", the hub of another machine.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable
 from urllib.parse import quote, unquote

@@ -4,8 +4,6 @@ A WebSocket session binds its agent's name. The name stays reserved for a while 
 may also be pinned to a public key.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from starlette.requests import Request

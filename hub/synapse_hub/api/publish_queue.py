@@ -4,8 +4,6 @@ Tool calls that run tests and then publish the result go one after another. A co
 until no other agent is ahead of it.
 """
 
-from __future__ import annotations
-
 import os
 from functools import partial
 from typing import Literal

@@ -4,8 +4,6 @@ The announcement is stored in the edit history, so that the restored lines are c
 sandbox, `recover` cannot write to the edit history itself, so it asks the hub to do so.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from starlette.requests import Request

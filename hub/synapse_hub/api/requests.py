@@ -4,8 +4,6 @@ The sender is either a client on this machine, or a "peer": the hub of another m
 "principal" is the user whose quota it counts against.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 from collections.abc import Coroutine

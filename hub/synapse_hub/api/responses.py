@@ -3,8 +3,6 @@
 Both kinds carry ``seq``, the number of the latest event in the hub's journal, and ``now``, the hub's time.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Mapping
 from typing import Any
 

@@ -7,8 +7,6 @@ connected, or release its name. The hub pushes the agent's messages as they arri
 Start reading at `_Conversation.run`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import secrets

@@ -1,7 +1,5 @@
 """The HTTP route behind `synapse-git split`, which moves one agent's uncommitted changes to another worktree."""
 
-from __future__ import annotations
-
 import os
 
 from starlette.requests import Request

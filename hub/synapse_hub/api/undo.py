@@ -3,8 +3,6 @@
 A "writer" is the agent or user who made a change. A "turn" is all that an agent does for one prompt.
 """
 
-from __future__ import annotations
-
 import os
 from typing import Any
 

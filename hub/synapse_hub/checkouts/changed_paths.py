@@ -7,8 +7,6 @@ Paths are spelled as Git spells them, relative to the root of the checkout. ``en
 runs, and selects the repository and the index.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress

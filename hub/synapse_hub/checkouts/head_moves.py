@@ -4,8 +4,6 @@ The reflog shows every commit, even one that skipped the hooks, so no post-commi
 in a text file or in its "reftable" format. Start at `HeadMoves.new_moves`.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Sequence

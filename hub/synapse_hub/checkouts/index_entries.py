@@ -1,7 +1,5 @@
 """Read and restore single entries of a checkout's index. Functions may raise `CheckoutError`."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple

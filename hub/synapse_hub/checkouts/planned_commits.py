@@ -4,8 +4,6 @@ In ``git commit -am fix && git merge main``, the merge starts from a commit that
 checked. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

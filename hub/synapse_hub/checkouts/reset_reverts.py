@@ -8,8 +8,6 @@ The reflog does not distinguish a soft or mixed reset from a hard one. So after 
 "watched" until it is seen to equal HEAD. Lines that are removed from the file after that are removed on purpose.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import Counter
 from collections.abc import Mapping, Sequence

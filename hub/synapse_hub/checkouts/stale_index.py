@@ -9,8 +9,6 @@ from outside this checkout. A commit from a private index (``GIT_INDEX_FILE``) i
 git dir that names the commit before the move.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Mapping

@@ -7,8 +7,6 @@ not establish who made a change: only the edit history does that.
 All times are wall-clock seconds. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import math
 from itertools import islice
 from typing import NamedTuple

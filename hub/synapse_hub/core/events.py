@@ -7,8 +7,6 @@ grants its claims. The "guard" is the part of the hub that checks edits, commits
 An "epoch" is a fencing token, which rises with every grant of a claim.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, get_args
 

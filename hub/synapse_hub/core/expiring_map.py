@@ -1,7 +1,5 @@
 """An immutable map that keeps its insertion order, so that the oldest entries can be evicted."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator
 

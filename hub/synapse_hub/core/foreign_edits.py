@@ -5,8 +5,6 @@ Say Ana has claimed a.py, and a.py changes on disk. Ana may have written it, or 
 checkout. `evidence` then makes the journal's records of the foreign edits. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 import msgspec

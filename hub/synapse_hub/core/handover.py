@@ -5,8 +5,6 @@ In a team, one hub owns the namespace and grants its claims. To hand it over, th
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

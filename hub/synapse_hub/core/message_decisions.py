@@ -1,7 +1,5 @@
 """Decide on the commands that send and acknowledge messages, add progress notes, and offer resources."""
 
-from __future__ import annotations
-
 from msgspec.structs import asdict, replace
 
 from synapse_git.base import constants

@@ -7,8 +7,6 @@ Each table's size limit is enforced here, so the limits also hold after a replay
 INV-RR-2). No grant of a claim depends on these tables.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Any
 

@@ -8,8 +8,6 @@ key may bind the name.
 The size limits of the tables are enforced again whenever an event is applied, and so also in a replay (Spec: INV-RR-2).
 """
 
-from __future__ import annotations
-
 from synapse_git.base.constants import (
     DEFAULT_LEASE_OFFLINE_TTL,
     KEY_RETENTION_SECONDS,

@@ -3,8 +3,6 @@
 `name_ownership` has the rules, and decides on the events that are applied here.
 """
 
-from __future__ import annotations
-
 from typing import assert_never
 
 import msgspec

@@ -5,8 +5,6 @@ against claims that another hub has granted, a report waits in a queue until tha
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from synapse_git.base import texts

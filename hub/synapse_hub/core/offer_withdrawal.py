@@ -1,7 +1,5 @@
 """Withdraw a resource offer before it expires."""
 
-from __future__ import annotations
-
 from synapse_hub.core.commands import Acting
 from synapse_hub.core.events import ResourceWithdrawn, event_from
 from synapse_hub.core.messages import offer_document

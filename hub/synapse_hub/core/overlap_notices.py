@@ -4,8 +4,6 @@ Both claims are granted, since each worktree has its own files. But the two chan
 holders can divide the work best before either has begun. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from synapse_git.agents.agent_names import session_of

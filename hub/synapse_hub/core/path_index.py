@@ -5,8 +5,6 @@ shares the rest, so a reader can keep an old version at no cost. A claim "covers
 it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import cache
 from itertools import chain

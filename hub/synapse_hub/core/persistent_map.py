@@ -1,7 +1,5 @@
 """The immutable mapping that the hub's state is made of. Its iteration order is arbitrary."""
 
-from __future__ import annotations
-
 from collections.abc import ItemsView, Iterable, Iterator, Mapping, ValuesView
 from typing import Any, overload
 

@@ -9,8 +9,6 @@ added it to the claim. Renewals and handoffs do not reset that age. Paths are co
 they are for shared claims. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 

@@ -8,8 +8,6 @@ A claim is a lease on paths, keyed by namespace and task id. It applies in one "
 against.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import reduce
 from typing import Any

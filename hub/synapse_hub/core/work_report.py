@@ -4,8 +4,6 @@ The holder's hub writes the report. Other machines use it to tell the holder's o
 prove that those changes were merged. It says nothing about the content of unpushed work.
 """
 
-from __future__ import annotations
-
 import re
 
 import msgspec

@@ -4,8 +4,6 @@ Agents' hooks, Git's hooks and our own commands all refuse in this way. A refusa
 steps, which the code calls "ways".
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 MAX_WAYS = 3

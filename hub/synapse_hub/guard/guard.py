@@ -4,8 +4,6 @@ Other code takes the services that it uses as separate arguments, so that its si
 touches.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

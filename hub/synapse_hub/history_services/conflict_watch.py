@@ -4,8 +4,6 @@ Each such repository gets a "survey" (`SurveyedRepository`), which compares its 
 background. This module starts and stops the surveys, and passes their results to the hub's views and to the team.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence

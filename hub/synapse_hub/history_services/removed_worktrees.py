@@ -4,8 +4,6 @@ The hub keeps a register of worktrees. A periodic "sweep" compares that register
 unregistered worktree stays until it expires.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import threading

@@ -3,8 +3,6 @@
 This runs in the hub because the hub records both checkouts, and has to hold their locks during the move.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable

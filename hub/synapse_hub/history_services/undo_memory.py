@@ -1,7 +1,5 @@
 """Report that an undo or a redo has run out of memory, and whether it has changed a file."""
 
-from __future__ import annotations
-
 import errno
 import traceback
 from collections.abc import Callable, Iterator

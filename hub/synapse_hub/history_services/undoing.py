@@ -3,8 +3,6 @@
 They run in the hub because the hub records the checkout, and has to hold its lock while the files are rewritten.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager

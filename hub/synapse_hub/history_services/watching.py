@@ -3,8 +3,6 @@
 This code runs on the event loop, so it must not read any directory. A disk that hangs would stop the hub for everybody.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

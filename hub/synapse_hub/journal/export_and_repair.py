@@ -7,8 +7,6 @@ short. Each import starts a new "incarnation" of the journal, whose event number
 far above the old ones.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

@@ -4,8 +4,6 @@ Raise a number only if the previous release would misread the new data. A new fi
 number, because readers ignore unknown fields. Data without a marker has format 1.
 """
 
-from __future__ import annotations
-
 from synapse_git import __version__
 
 JOURNAL = 1

@@ -11,8 +11,6 @@ only their leader appends to it.
 Start reading at `Journal.replay` and `Journal.append`.
 """
 
-from __future__ import annotations
-
 import os
 import uuid
 import zlib

@@ -7,8 +7,6 @@ The journal's own rows are never rewritten, because they form a hash chain. `Rec
 fields that an old event lacks their defaults.
 """
 
-from __future__ import annotations
-
 import codecs
 import hashlib
 import sqlite3

@@ -4,8 +4,6 @@ Say Ana claims a file after the backup was made. The restored hub does not have 
 So she gets a message from the hub.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from synapse_git.base.claim_kinds import ClaimKind

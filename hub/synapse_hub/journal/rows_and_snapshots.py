@@ -4,8 +4,6 @@ Each row's hash also covers the previous row's hash, so an altered or missing ro
 state after one event, so the hub needs to replay only the later rows when it starts.
 """
 
-from __future__ import annotations
-
 import hashlib
 from contextlib import suppress
 from typing import Any

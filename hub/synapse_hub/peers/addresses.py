@@ -1,7 +1,5 @@
 """Find the URLs at which other machines can reach a listener. Nothing here sends a packet or looks up a name."""
 
-from __future__ import annotations
-
 import errno
 import ipaddress
 import socket

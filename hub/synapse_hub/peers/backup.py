@@ -8,8 +8,6 @@ Each grant of a claim has a rising number, its "epoch". After a team's hub is re
 Skipping a fixed number of epochs would repeat them if the same backup were restored twice.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Callable, Mapping

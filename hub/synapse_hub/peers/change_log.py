@@ -3,8 +3,6 @@
 One log serves all readers. Each reader only needs to remember the last revision that it has seen.
 """
 
-from __future__ import annotations
-
 
 class ChangeLog[Key]:
     """A compacted log: it has each key once, at the revision of its last change."""

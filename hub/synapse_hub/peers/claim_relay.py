@@ -4,8 +4,6 @@ Each claim is for one task, so changes are tracked by task. A peer gets the mess
 notes) of its own agents only. It never gets a claim's principal, which identifies a user.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ after two timeouts, since a single timeout may be a lost packet. Claims and rele
 would fail just after the network has returned.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from contextlib import suppress

@@ -3,8 +3,6 @@
 The owner is the hub that grants the team's claims.
 """
 
-from __future__ import annotations
-
 from synapse_git.base import texts
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.peers.peer_client import Reply

@@ -10,8 +10,6 @@ this process ends, since outlines are not stored and the journal may have been r
 ten minutes to compare the two hubs' clocks, on which its cached leases depend.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import re

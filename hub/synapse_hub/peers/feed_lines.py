@@ -4,8 +4,6 @@ The sender is in `feed`, and the receiver in `feed_client`. ``seq`` is the numbe
 The "lease clock" is the clock by which the sender's claims expire.
 """
 
-from __future__ import annotations
-
 from typing import Annotated, get_args
 
 import msgspec

@@ -6,8 +6,6 @@ Importing this module loads `cryptography`, which is slow. So other modules impo
 without a team does not.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import ssl

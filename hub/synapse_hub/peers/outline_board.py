@@ -7,8 +7,6 @@ relays the reports to all members. A "base" is a branch into which others will b
 Outlines are only advice, and are kept only in memory. No claim depends on them. Spec: INV-MH-2
 """
 
-from __future__ import annotations
-
 import logging
 import time
 from bisect import bisect_left

@@ -6,8 +6,6 @@ into updates for the feed, the stream that the owner sends to each member in bat
 member.
 """
 
-from __future__ import annotations
-
 import logging
 import time
 from collections.abc import Collection, Iterator, Sequence

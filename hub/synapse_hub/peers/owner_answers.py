@@ -5,8 +5,6 @@ A change may pass unchecked after `NoAnswer`, so only the failures that `uncheck
 Whatever this release does not understand is a refusal: a newer owner may have a new reason to stop the change.
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

@@ -4,8 +4,6 @@ Yielding to the loop is not enough. The loop accepts only one connection in each
 short.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 

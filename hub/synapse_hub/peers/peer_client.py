@@ -4,8 +4,6 @@ A request goes over TLS with a pinned certificate, and has a deadline. A peer ca
 leader and of its standbys. The client then fails over from one address to the next. Start reading at `PeerClient.ask`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import secrets

@@ -8,8 +8,6 @@ journal. Each request echoes the last stamp received, in the `HEARD` header. If 
 position when the owner started, the journal was rolled back.
 """
 
-from __future__ import annotations
-
 import logging
 import secrets
 from collections.abc import Callable

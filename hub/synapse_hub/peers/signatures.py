@@ -8,8 +8,6 @@ This module does not use the general library for RFC 9421, which spends most of 
 form that it writes. A test checks that the library can verify our signatures.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import re

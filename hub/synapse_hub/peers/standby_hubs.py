@@ -4,8 +4,6 @@ A standby takes over if the leader fails. So all these hubs need the same key an
 each other's addresses. `OwnerHubs.sync` exchanges these. An "owner" is the hub that grants a team's claims.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import threading

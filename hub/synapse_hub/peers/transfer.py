@@ -14,8 +14,6 @@ Step 2 is never undone, and steps 3 and 4 can be repeated. So after a failure, a
 Start reading at `Transfers.give`. The code after "Spec:" names an invariant in docs/internals/invariants.md.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import Counter

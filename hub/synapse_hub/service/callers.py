@@ -4,8 +4,6 @@ In a team, each machine runs a hub, and one hub (the owner) grants the claims. T
 called `ana`. So the owner prefixes the name with the hub that sent the request, as in `laptop/ana`.
 """
 
-from __future__ import annotations
-
 import hashlib
 
 from synapse_hub.core.refusals import Rejected

@@ -1,7 +1,5 @@
 """Wake the streams that follow the journal."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 

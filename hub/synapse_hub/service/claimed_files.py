@@ -5,8 +5,6 @@ An edit by the claim's holder extends the claim's lease. An edit by anybody else
 In a team, another hub (the owner) may grant the claims. It reports them through a stream, the "feed".
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from functools import partial

@@ -3,8 +3,6 @@
 Such a claim refuses the change like any other, until the user approves that the agent works on those files.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from synapse_git.agents.consent import encode

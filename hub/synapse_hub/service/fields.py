@@ -1,7 +1,5 @@
 """Validate and normalise the fields of a request's body, once, before the hub acts on it. See `checked`."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from contextlib import suppress

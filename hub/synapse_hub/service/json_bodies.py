@@ -1,7 +1,5 @@
 """Decode JSON into a typed body. It comes from a request, a WebSocket frame, or a file left by a hook."""
 
-from __future__ import annotations
-
 import json
 import re
 from itertools import accumulate

@@ -3,8 +3,6 @@
 The guard reads the repositories, in `guard.claims.merge_watch`, and fills this in. The queries start no process.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from synapse_hub.core.claim import Claim, TaskKey

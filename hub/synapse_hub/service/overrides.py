@@ -3,8 +3,6 @@
 If no hub is running, a hook saves ("spools") the override in a file. `ingest` records those files later.
 """
 
-from __future__ import annotations
-
 import hashlib
 import logging
 import os

@@ -1,7 +1,5 @@
 """Format a refusal as the JSON error document that clients and hooks read."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from synapse_git.base.errors import REASONS

@@ -4,8 +4,6 @@ A session reserves an agent's name with a secret. The name is then "bound" to th
 journal, and decided in `core/name_ownership.py`. Use this module only on the event loop.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Sequence
 

@@ -6,8 +6,6 @@ for both. That agent's request lists its partners in `joins`, and each partner g
 Nothing is stored: after a restart, each waiting command sends its request again.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Mapping
 

@@ -12,8 +12,6 @@ Every branch that may run is simulated.
 pipeline consists of "stages".
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Sequence

@@ -6,8 +6,6 @@ then scans all files. So a check never relies on what was recorded before the wo
 are also "inspected" periodically, to find changed files.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 import os

@@ -3,8 +3,6 @@
 That clock advances in ticks, so it lags a little behind the precise clock.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 

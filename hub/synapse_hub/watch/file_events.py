@@ -1,7 +1,5 @@
 """The interface for file system events in a checkout. Linux has one implementation, and other systems another."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from typing import Protocol

@@ -5,8 +5,6 @@ the marker's event, as Watchman does. FSEvents can still deliver an earlier even
 that discards or commits changes, the hub also scans the checkout.
 """
 
-from __future__ import annotations
-
 import itertools
 import logging
 import os

@@ -4,8 +4,6 @@ Release 0.2.0 kept the file in the hub's directory. It names one owner for each 
 file is shared by all repositories, so it stays until it has expired.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import time

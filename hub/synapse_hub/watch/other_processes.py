@@ -1,7 +1,5 @@
 """Find an agent's commands and background jobs in the process table."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Test whether this hub can record a checkout, given the environment that the hub was started in."""
 
-from __future__ import annotations
-
 import os
 from typing import NamedTuple
 

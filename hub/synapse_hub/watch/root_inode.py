@@ -4,8 +4,6 @@ File events are not enough, because the kernel reports a directory's deletion on
 directory.
 """
 
-from __future__ import annotations
-
 from synapse_git.base import files
 
 

@@ -6,8 +6,6 @@ Each checkout has a `Subscription` with its own watches and its own queue. The s
 looked up, so a disk that hangs blocks only the checkout on that disk.
 """
 
-from __future__ import annotations
-
 import select
 import threading
 import time

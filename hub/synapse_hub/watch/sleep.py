@@ -4,8 +4,6 @@ Such a repository is "asleep": its housekeeping runs every few minutes, instead 
 on. So every edit is still recorded at once, and a tool call finds the edit history up to date.
 """
 
-from __future__ import annotations
-
 from synapse_git.base import files
 from synapse_hub.watch.repository_history import RepositoryHistory
 

@@ -6,8 +6,6 @@ An agent's module is imported when it is first needed. That happens at the start
 in the agent's shell. To keep those commands fast, the module must import slow modules only inside functions.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator, Mapping
 from importlib import import_module

@@ -3,8 +3,6 @@
 `AgentProgram` documents the fields.
 """
 
-from __future__ import annotations
-
 from synapse_git.agents.agent_program import TIMEOUT_S, AgentProgram, Entry, matcher
 
 _TOOLS = "edit|create|write|str_replace_editor|apply_patch|bash"

@@ -1,7 +1,5 @@
 """Describe how to install hooks in Cursor. `AgentProgram` documents the fields."""
 
-from __future__ import annotations
-
 from synapse_git.agents.agent_program import (
     BYTE_ORDER_MARK,
     COMMENTS,

@@ -3,8 +3,6 @@
 `AgentProgram` documents the fields.
 """
 
-from __future__ import annotations
-
 import sys
 
 from synapse_git.agents.agent_program import COMMENTS, TIMEOUT_S, AgentProgram, ChildCommand, Entry, Settings, matcher

@@ -3,8 +3,6 @@
 `AgentProgram` documents the fields.
 """
 
-from __future__ import annotations
-
 from synapse_git.agents.agent_program import AgentProgram, ChildCommand
 
 # An MCP tool is called SERVER__TOOL.

@@ -1,7 +1,5 @@
 """Describe how to connect to OpenCode, which has plugins instead of hooks. `AgentProgram` documents the fields."""
 
-from __future__ import annotations
-
 from synapse_git.agents.agent_program import AgentProgram, ChildCommand
 
 

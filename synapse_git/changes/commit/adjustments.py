@@ -4,8 +4,6 @@ For example, Ana's commit may include an import that Ben has added, because her 
 sentences for the reports of `commit`, `alone` and `split`.
 """
 
-from __future__ import annotations
-
 import re
 from codecs import BOM_UTF8
 from collections.abc import Iterator, Sequence

@@ -5,8 +5,6 @@ commands or hooks ran. Normally it is left out. `plan` includes it if the agent'
 agent's changes need it. An example is an inline snapshot that a test run has written.
 """
 
-from __future__ import annotations
-
 from synapse_git.changes.commit import index_parts, planning, prerequisites
 from synapse_git.changes.commit.planning import CommitSpec, Plan
 from synapse_git.changes.turns.chosen_turns import TurnWork

@@ -6,8 +6,6 @@ had only the lines of the writers being committed. A note tells the guard so. Th
 private index, and exists while Git runs.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

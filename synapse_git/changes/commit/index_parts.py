@@ -3,8 +3,6 @@
 Commands such as `git rm --cached` and `git add --chmod` change no file, so the edit history does not see them.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Collection, Sequence

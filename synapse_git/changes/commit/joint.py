@@ -4,8 +4,6 @@ Each agent has left a `CommitRequest` with a message and flags. These functions 
 date, and combine the requests into one message and one set of options.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -4,8 +4,6 @@ A commit of an earlier version must not bring back such lines unnoticed: they ma
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 

@@ -5,8 +5,6 @@ shifted the code meanwhile, the lines end up in the wrong place. In a partial co
 agents or the user.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 from synapse_git.base import files

@@ -4,8 +4,6 @@ Nothing records who has built on whose changes. So `Trials` plans commits for va
 plans have no unmet dependencies (`Plan.ties`). This covers every kind of dependency.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterator, Sequence
 from itertools import combinations

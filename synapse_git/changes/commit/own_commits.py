@@ -1,7 +1,5 @@
 """Decide whether an agent or user with nothing left to commit has committed recently, and so may go on to push."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from synapse_git.agents.agent_names import session_of

@@ -4,8 +4,6 @@ A commit is refused if it depends on uncommitted changes of another agent or of 
 `Plan.ties`. The advice in the refusal should include no more of the others' changes than necessary.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from synapse_git.changes.commit import planning

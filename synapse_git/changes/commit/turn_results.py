@@ -7,8 +7,6 @@ In a `TurnSpan`, ``found`` is the file before the chosen turns, ``left`` is the 
 writes since.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Say Ben moves a function, and Ana then deletes one of its lines at the new locat
 So a commit of Ana's changes without Ben's move would silently lack her deletion.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from synapse_git.changes.separability import moved_code

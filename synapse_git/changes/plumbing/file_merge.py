@@ -1,7 +1,5 @@
 """Git's three-way merge of one file's content."""
 
-from __future__ import annotations
-
 import os
 
 from synapse_git.base import content_kinds

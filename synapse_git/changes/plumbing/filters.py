@@ -1,7 +1,5 @@
 """Find the files that Git passes through a clean filter, such as LFS, nbstripout or git-crypt."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection
 

@@ -6,8 +6,6 @@ applies the formatting to the worktree's file. Ben's changes are called "kept", 
 Git's merge reports a conflict wherever two changes are adjacent. Here they conflict only if they overlap.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

@@ -4,8 +4,6 @@ Our lock file contains a `LockHolder` as JSON, and the holding process keeps an 
 the holder has died. Git's own lock files contain an index or nothing, so we never mistake them for ours.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress

@@ -1,7 +1,5 @@
 """Work out which line endings a text had in the worktree. Git often stores LF although the worktree has CRLF."""
 
-from __future__ import annotations
-
 from synapse_git.base import content_kinds
 from synapse_git.history.lines import line_matching
 

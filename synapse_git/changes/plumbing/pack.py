@@ -4,8 +4,6 @@ A hundred loose objects would need as many files and directories. Creating those
 objects.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 import zlib

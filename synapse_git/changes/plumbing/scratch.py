@@ -3,8 +3,6 @@
 This avoids `tempfile` and `shutil`, because importing them would make `synapse-git diff` 5 % slower.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

@@ -11,8 +11,6 @@ that file:
 "row" is a 0-based position in one version. A "writer" is an agent or the user. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property

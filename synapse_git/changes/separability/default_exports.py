@@ -4,8 +4,6 @@ In `import Cart from "./basket"`, the importer chooses the name. The import and 
 check in `names` misses the dependency. The "result" is the code without the left-out changes.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 

@@ -8,8 +8,6 @@ A `Cut` has three versions of a file: the "base" without any changes, the "whole
 in the same block.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from synapse_git.base import package_managers

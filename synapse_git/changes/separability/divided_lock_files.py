@@ -7,8 +7,6 @@ Each file has three versions: ``base`` without any changes, ``whole`` with all o
 changes that stay. An "installer" has changed the lock file. A "declarer" has changed a package in the manifest.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections import Counter

@@ -4,8 +4,6 @@ The "result" is the file with only the changes that stay. If the file once had e
 written without the left-out ones. The history also shows which writer (an agent or the user) wrote first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import cached_property
 from itertools import islice

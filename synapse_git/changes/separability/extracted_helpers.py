@@ -4,8 +4,6 @@ Say Ana edits some lines, and Ben then extracts those lines into a new function.
 that as a move, a commit of only one agent's changes can lose or duplicate code.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from synapse_git.changes.separability.cuts import Cut, CutVersion, Dependency

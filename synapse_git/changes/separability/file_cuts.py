@@ -3,8 +3,6 @@
 `divide` checks whether the changes that stay work without the changes that are left out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from functools import lru_cache
 

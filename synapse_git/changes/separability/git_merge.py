@@ -3,8 +3,6 @@
 We build the result from a record of who wrote each line. Git compares only texts, so it gives a second opinion.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from synapse_git.changes.plumbing import file_merge

@@ -4,8 +4,6 @@ Each import is resolved in three versions of the project: the "base" without any
 and the "result" with only the changes that stay. A `Cut` has these versions of one changed file.
 """
 
-from __future__ import annotations
-
 import os
 import posixpath
 from collections.abc import Callable, Iterable, Sequence

@@ -4,8 +4,6 @@ When a partial commit or an undo keeps such a change, it cannot depend on the ch
 the file without any changes, and the "result" is the file with only the kept changes. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 

@@ -8,8 +8,6 @@ renamed.
 class or type. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 
 from synapse_git.changes.separability.cuts import Cut, CutVersion

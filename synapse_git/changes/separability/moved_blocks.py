@@ -5,8 +5,6 @@ function that took its place. If a partial commit or an undo keeps only some of 
 land in the wrong function. The "result" is the file with only the kept changes. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 

@@ -4,8 +4,6 @@ Say Ben moves a function, and Ana edits it at its new location. A partial commit
 leave out his move. A `Cut` is a file with a choice of which changes stay. Start at `added_to`. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from synapse_git.base import repo_paths

@@ -17,8 +17,6 @@ other files or as a member. ``USES`` is a plain use, and ``REACHES`` is a use as
 ``IMPORTS`` imports a name, and ``LOADS`` imports a module.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence

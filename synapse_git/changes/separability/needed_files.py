@@ -4,8 +4,6 @@ The code may name a data file by its path, or name a database migration as its p
 without the left-out changes, and a `Cut` is one changed file.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections import defaultdict

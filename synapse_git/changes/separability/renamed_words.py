@@ -8,8 +8,6 @@ A `Cut` has three versions of a file: ``base`` without any changes, ``whole`` wi
 the changes that stay. A `Swap` is an old word and the new word that replaces it. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

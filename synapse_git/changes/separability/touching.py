@@ -9,8 +9,6 @@ version. A line's "anchor" is the line that opens the construct around it, or th
 "significant" line is neither blank nor a lone bracket. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from synapse_git.changes.separability.cuts import Cut, CutVersion, Dependency

@@ -5,8 +5,6 @@ that we can parse. A `Cut` has three versions of a file: ``base`` without any ch
 ``result`` with only the changes that stay. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from synapse_git.base import package_managers, path_lists

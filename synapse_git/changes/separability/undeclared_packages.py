@@ -5,8 +5,6 @@ Say Ben adds `requests` to pyproject.toml, and Ana imports it. A commit of only 
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Sequence
 

@@ -4,8 +4,6 @@ A `Cut` has three versions of a file: ``base`` without any changes, ``whole`` wi
 the changes that stay. An "alias" is the name that an import binds. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 

@@ -7,8 +7,6 @@ of a file at one time, and is ``outdated`` if its saved content is from an earli
 No database is opened. Functions may raise `HistoryError`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

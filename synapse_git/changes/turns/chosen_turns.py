@@ -8,8 +8,6 @@ The record of who wrote each line has no timestamps. So if several turns have wr
 entries to find out which turn wrote which line.
 """
 
-from __future__ import annotations
-
 import stat
 from collections.abc import Collection, Iterable, Sequence
 from itertools import dropwhile, islice, takewhile, tee

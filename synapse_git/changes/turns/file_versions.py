@@ -9,8 +9,6 @@ An "entry" is the history's record of one change to one file. A "writer" is whoe
 or Git.
 """
 
-from __future__ import annotations
-
 import stat
 from collections.abc import Iterable, Sequence
 from functools import cached_property

@@ -3,8 +3,6 @@
 This shows, for example, whether an undo removed all of a change or only some of its hunks. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 from synapse_git.changes.uncommitted.checkout_work import Blob

@@ -7,8 +7,6 @@ An "entry" is the edit history's record of one change to one file. A line's "fin
 formatter changes.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cached_property

@@ -4,8 +4,6 @@ A "turn" is all that an agent does for one prompt. Each repository has its own e
 independently. So a turn is matched across repositories by its start time.
 """
 
-from __future__ import annotations
-
 import math
 import os
 from contextlib import closing, suppress

@@ -4,8 +4,6 @@ Say Ana adds a line, and somebody runs `git stash` and `git stash pop`. A plain 
 would credit the line to Git, which added it last. `PutAside` gives the line back to Ana. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from typing import NamedTuple

@@ -4,8 +4,6 @@ Say Ana edits a.py, then Ben does, and then Ana again. A single diff from before
 would include Ben's edit. So her changes are shown as two "stretches", in two patches.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple

@@ -4,8 +4,6 @@ An undo "stands" in a file until the lines that it removed come back, for exampl
 that brings them back is its "reversal". An "entry" is the edit history's record of one change to one file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace

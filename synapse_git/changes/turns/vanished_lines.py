@@ -7,8 +7,6 @@ file matches HEAD both before and after.
 Lines are compared by "fingerprint": their text without what a formatter changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import takewhile
 

@@ -3,8 +3,6 @@
 The answers come from what the edit history has recorded so far. Functions may raise `HistoryError`.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from itertools import takewhile

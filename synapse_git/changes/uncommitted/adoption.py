@@ -1,7 +1,5 @@
 """The request and the results of `adopt`, which hands one writer's uncommitted lines or task to somebody else."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

@@ -4,8 +4,6 @@ The guard (the hook that checks an agent's tool calls) asks the user before the 
 answer up here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from synapse_git.agents import agent_names, consent, pending_calls

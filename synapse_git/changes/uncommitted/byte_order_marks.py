@@ -6,8 +6,6 @@ which loses the BOM. To avoid that, call `removed` before separating the changes
 ``lines`` always includes the removed lines, and says who added and who removed each line. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from codecs import BOM_UTF8
 from collections.abc import Iterator, Sequence
 

@@ -13,8 +13,6 @@ Terms:
 - A file is "hidden" if it is marked assume-unchanged or skip-worktree.
 """
 
-from __future__ import annotations
-
 import glob
 import os
 import stat

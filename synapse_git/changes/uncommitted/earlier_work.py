@@ -6,8 +6,6 @@ Each session has one private file, named by the digest of the session's secret. 
 of the functions here. The file holds checksums of lines, and not their text.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 import zlib

@@ -1,7 +1,5 @@
 """Find files with content that Git would not store, such as a notebook whose outputs a clean filter strips."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from synapse_git.base.files import open_file

@@ -8,8 +8,6 @@ Throughout, ``lines`` is the file with all writers' changes, and ``result`` has 
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 

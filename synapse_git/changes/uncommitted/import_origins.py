@@ -8,8 +8,6 @@ those whose changes are in the result. A "manifest" is a file that lists depende
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 import sys

@@ -5,8 +5,6 @@ does not see them. Instead, the hub (the background process) compares the index 
 with `begin_call` and `end_call`.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from typing import NamedTuple

@@ -4,8 +4,6 @@ Whoever appends an entry to `package.json` also adds a comma to the line before,
 only one of the two changes is kept, a comma is missing or left over. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Sequence

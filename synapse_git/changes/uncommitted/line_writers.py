@@ -4,8 +4,6 @@ For uncommitted lines, the edit history has the answer. For committed lines, `gi
 history knows which agent made each commit.
 """
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

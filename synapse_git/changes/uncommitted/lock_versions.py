@@ -8,8 +8,6 @@ An "entry" is the history's record of one change to one file. A "manifest" is th
 such as package.json. ``chosen`` selects the writers whose version is wanted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from itertools import islice, takewhile
 from typing import NamedTuple

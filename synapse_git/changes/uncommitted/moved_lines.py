@@ -10,8 +10,6 @@ line back.
 ``lines`` always includes the removed lines, and says who added and who removed each line. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 
 from synapse_git.history.lines import equal_blocks, line_owners, line_touch_ups

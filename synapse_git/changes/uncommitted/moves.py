@@ -9,8 +9,6 @@ is the part of its text that survives a move (see `code_of`). A "significant" li
 is "carried" if it was moved and another writer has also removed it. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 For example, whether an import can be committed may depend on an uncommitted change in the imported file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 

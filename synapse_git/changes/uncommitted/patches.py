@@ -4,8 +4,6 @@ The versions are written as small Git trees into a temporary object directory, a
 "writer" is an agent, the user or Git, and ``chosen`` is a predicate that selects writers.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from bisect import bisect_left

@@ -7,8 +7,6 @@ first, her line must be committed as she wrote it.
 ``lines`` always includes the removed lines, and says who added and who removed each line. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from synapse_git.history.lines import line_owners

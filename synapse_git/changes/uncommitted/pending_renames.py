@@ -7,8 +7,6 @@ Ben's change to Ana's line is a "touch-up". A "swap" is the replacement of one n
 writers whose changes are being committed. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from synapse_git.changes.uncommitted import pending_layouts

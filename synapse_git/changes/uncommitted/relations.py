@@ -16,8 +16,6 @@ Terms:
 - A change is "doubtful" if either an agent or the user may have made it.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Iterable
 from functools import cached_property

@@ -5,8 +5,6 @@ every line of HEAD to the new file. If other writers also have lines there, thei
 comparing the file with HEAD's version under the old name. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from synapse_git.history.lines import line_matching, line_order, line_owners

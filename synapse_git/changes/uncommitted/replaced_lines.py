@@ -5,8 +5,6 @@ the agent's text. After a larger edit, that text is only in the edit history's c
 That save may have been made under another file name, or before a stash or a commit that was reset again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from synapse_git.history.lines import line_matching, line_owners, same_file

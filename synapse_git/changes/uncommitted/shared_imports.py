@@ -16,8 +16,6 @@ Terms:
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence, Set
 from itertools import takewhile

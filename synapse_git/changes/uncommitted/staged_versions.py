@@ -3,8 +3,6 @@
 Functions may raise `CheckoutError`.
 """
 
-from __future__ import annotations
-
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.uncommitted import worktree_files
 from synapse_git.changes.uncommitted.checkout_work import FileWork, Work

@@ -3,8 +3,6 @@
 Ignored files are left out, and so are files marked assume-unchanged or skip-worktree.
 """
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence

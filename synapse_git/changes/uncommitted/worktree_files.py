@@ -1,7 +1,5 @@
 """Convert content from Git's stored form to its worktree form, and write or delete files in the worktree."""
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Collection, Mapping

@@ -7,8 +7,6 @@ A "writer" is an agent or the user. A file's ``lines`` include removed ones, and
 Lines are compared by `fingerprint`, which ignores layout.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 

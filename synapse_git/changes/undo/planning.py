@@ -12,8 +12,6 @@ agent's work on one prompt. Start at `plan`. For `undo claude-1 3`, the stages g
 No stage changes anything. `undoing` writes the plan.
 """
 
-from __future__ import annotations
-
 import glob
 from collections.abc import Sequence
 from dataclasses import replace

@@ -6,8 +6,6 @@ it. The undo of Ana's change then writes nothing, and its result lists Ben's cal
 The changes are those of one "writer" (an agent or the user), or of some "turns" (an agent's work on one prompt each).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from synapse_git.base.errors import CheckoutError

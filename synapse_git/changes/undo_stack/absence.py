@@ -1,7 +1,5 @@
 """Explain why a turn (an agent's work on one prompt) has nothing to undo."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import closing
 

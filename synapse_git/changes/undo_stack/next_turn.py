@@ -5,8 +5,6 @@ not safe to undo, the search stops there with a `StopReason`. Start at `newest_u
 `CheckoutError`.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from enum import Enum, auto

@@ -7,8 +7,6 @@ A "row" is the index of a line, counted from 0. ``now`` holds the file's current
 may raise `CheckoutError`.
 """
 
-from __future__ import annotations
-
 import glob
 import math
 import os

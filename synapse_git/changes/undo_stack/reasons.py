@@ -3,8 +3,6 @@
 The messages name turns (a turn is an agent's work on one prompt), and say why a change cannot be undone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from synapse_git.base import path_lists, texts

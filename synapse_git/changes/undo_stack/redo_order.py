@@ -4,8 +4,6 @@ A redo reverses an undo. It is blocked if its lines have changed since, by a lat
 work on one prompt). An undo "fits" if it can be reversed without a conflict.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from synapse_git.changes.turns import review

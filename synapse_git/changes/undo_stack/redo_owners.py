@@ -4,8 +4,6 @@ Say an agent's changes are committed, then undone, and the undo is committed too
 committed lines. So when a redo brings the lines back, they would count as the user's. `give_back` corrects that.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Say an agent renames a.py to b.py, the user undoes that, and then edits a.py. Th
 edits in it. `with_later_edits` computes that content.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Sequence

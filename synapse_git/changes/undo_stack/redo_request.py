@@ -1,7 +1,5 @@
 """The request for a redo, which reverses an undo, and the redo's result."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

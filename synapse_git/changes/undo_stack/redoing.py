@@ -3,8 +3,6 @@
 Edits made since the undo are kept. Each restored line is attributed to its original writer again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 

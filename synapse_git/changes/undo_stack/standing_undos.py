@@ -4,8 +4,6 @@ An undo is "standing" until it has been reversed. A "turn" is an agent's work on
 `CheckoutError`.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import NamedTuple

@@ -4,8 +4,6 @@ A turn is an agent's work on one prompt. A "bare" `undo`, without arguments, use
 skip, and where to stop. Start at `TurnStates.of`.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from enum import Enum, auto

@@ -10,8 +10,6 @@ A result's ``left`` reports the changes that stay, each with its reason. A reque
 or '' for the user.
 """
 
-from __future__ import annotations
-
 import glob
 import math
 from collections import defaultdict

@@ -4,8 +4,6 @@ The hooks can be installed in the agent's settings for one checkout, or in those
 "scopes". The first argument of a `Diagnosis` is True for a passed check, False for an error, and None for a remark.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial

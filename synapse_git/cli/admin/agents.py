@@ -1,7 +1,5 @@
 """Install, remove and show our hooks in coding agents (the ``agents`` commands)."""
 
-from __future__ import annotations
-
 import click
 
 from synapse_git.agents import waiting_hooks

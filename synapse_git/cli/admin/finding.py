@@ -1,7 +1,5 @@
 """One line of what `doctor` reports."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ Each repository has an edit history, which records who changed what. A damaged h
 and a new one is started.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import closing

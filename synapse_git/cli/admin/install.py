@@ -4,8 +4,6 @@ The "hub" is the background server that grants claims on files. The hooks, also 
 commit.
 """
 
-from __future__ import annotations
-
 import calendar
 import os
 import sys

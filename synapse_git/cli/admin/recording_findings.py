@@ -4,8 +4,6 @@ The "hub" is the background server. It records changes so that lost work can be 
 this shell, so Git or a Git filter can fail in the hub although it works here.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import partial

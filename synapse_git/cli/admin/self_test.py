@@ -3,8 +3,6 @@
 Start reading at `refused_commit`.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """Protect every repository in which one of the user's coding agents works (the ``setup`` command)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, cast
 

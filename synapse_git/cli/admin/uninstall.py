@@ -4,8 +4,6 @@ The "guard" is the set of hooks that check commits and agents' tool calls. The "
 grants claims on files.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections import Counter

@@ -5,8 +5,6 @@ The other is a team's claim of a file that Git cannot merge (`for_unmergeable`),
 Neither moves a remote-tracking branch; see `prefetches`.
 """
 
-from __future__ import annotations
-
 import contextvars
 import os
 import re

@@ -1,7 +1,5 @@
 """Check a range of commits against the explicit claims of all machines in a team (``check --commits``)."""
 
-from __future__ import annotations
-
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, UsageError
 from synapse_git.cli.common import path_display, patterns

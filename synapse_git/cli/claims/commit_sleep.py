@@ -6,8 +6,6 @@ server). It ends when a retry can succeed, or when another agent has committed B
 also ends if the time runs out, or if further waiting is pointless, as when Ana will not commit without a new prompt.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import time

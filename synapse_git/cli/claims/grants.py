@@ -6,8 +6,6 @@ whole repository. A claim on a name, such as an issue or a port, has `NAMES_TREE
 background server that grants claims.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterator, Sequence

@@ -5,8 +5,6 @@ agent name, or in a sandbox that cannot reach the hub (the background server). S
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

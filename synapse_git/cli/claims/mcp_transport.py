@@ -1,7 +1,5 @@
 """Serve MCP on standard input and output, with a limit on the length of a line. The MCP library has no such limit."""
 
-from __future__ import annotations
-
 import json
 import re
 import sys

@@ -4,8 +4,6 @@
 name for that connection, which is called a "session".
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import signal

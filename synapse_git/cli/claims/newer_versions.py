@@ -4,8 +4,6 @@ The machines of a team exchange summaries ("outlines") of their unmerged changes
 our background server, and compares them with the commits in this checkout.
 """
 
-from __future__ import annotations
-
 import contextvars
 import posixpath
 import threading

@@ -3,8 +3,6 @@
 Once Ana has released a picture that she has not committed, Ben may commit his own version, and Git cannot merge them.
 """
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
 from collections.abc import Sequence

@@ -5,8 +5,6 @@ package installs claim a manifest or a lock file. An agent that has changed only
 over.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

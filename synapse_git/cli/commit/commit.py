@@ -7,8 +7,6 @@ This file works out whose changes to commit, and checks that the caller may comm
 commit.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from functools import partial

@@ -7,8 +7,6 @@ is its "partner". The index is not locked while waiting, or while working out th
 A "writer" is an agent or the user. A "turn" is an agent's work on one prompt.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import closing
 from functools import partial

@@ -4,8 +4,6 @@ When a commit is refused, the advice repeats the caller's command with other wri
 commands. A "writer" is an agent or the user, and a "turn" is an agent's work on one prompt.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterator, Sequence

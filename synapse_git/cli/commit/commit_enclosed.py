@@ -3,8 +3,6 @@
 Such "enclosed" lines may really be the agent's, if the edit history has attributed them to the wrong writer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts

@@ -4,8 +4,6 @@ The checkout may also contain other writers' uncommitted changes, which the hook
 run in a private copy of the checkout that lacks those changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from synapse_git.base.errors import Refused

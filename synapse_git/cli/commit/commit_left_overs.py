@@ -4,8 +4,6 @@ If the agent's changes depend on such left-over lines, the agent adopts them, so
 (the background server) decides whether it may. Other left-over changes stay uncommitted, and are only mentioned.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import suppress

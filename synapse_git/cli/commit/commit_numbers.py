@@ -3,8 +3,6 @@
 This happens, for example, if a pull has brought ``0007_users.sql`` while an agent was writing ``0007_orders.sql``.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections import defaultdict
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Find the other writers whose changes an agent may commit because the user has approved it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from synapse_git.agents import process_calls

@@ -4,8 +4,6 @@ The notes say what stayed uncommitted, which of other writers' changes went in, 
 A "writer" is an agent or the user.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts

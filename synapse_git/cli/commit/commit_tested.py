@@ -7,8 +7,6 @@ commit unless the last run passed on the same files. After a commit, `note` warn
 A run is "overtaken" if another commit has moved HEAD since the run began.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

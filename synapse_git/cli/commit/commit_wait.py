@@ -13,8 +13,6 @@ They have a message only if a partner may make that commit. ``joins`` lists the 
 for right now.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

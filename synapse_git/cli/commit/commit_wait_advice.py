@@ -4,8 +4,6 @@ Usually the commit waits until the others have committed. If the agents depend o
 can only go into one joint commit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts

@@ -1,7 +1,5 @@
 """Describe which coding agents have our hooks in a checkout, and what the user should do if none has."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

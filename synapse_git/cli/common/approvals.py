@@ -1,7 +1,5 @@
 """Require the user's approval for a command with which a coding agent would end the protection of others' claims."""
 
-from __future__ import annotations
-
 from synapse_git.agents import agent_names, pending_calls, process_calls
 from synapse_git.agents.consent import ApprovalItem
 from synapse_git.base import texts

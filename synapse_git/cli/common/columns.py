@@ -1,7 +1,5 @@
 """Fit a table into a width, counted in a terminal's cells."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Mapping, Sequence

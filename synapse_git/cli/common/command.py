@@ -1,7 +1,5 @@
 """Building blocks for commands: click classes, shared options, value types, and a way to run other programs."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress

@@ -3,8 +3,6 @@
 A suggestion starts from the caller's own command, so it keeps restrictions such as the caller's paths.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

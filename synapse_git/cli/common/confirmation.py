@@ -1,7 +1,5 @@
 """Ask the user at the terminal for a confirmation or a choice."""
 
-from __future__ import annotations
-
 import sys
 import termios
 from collections.abc import Sequence

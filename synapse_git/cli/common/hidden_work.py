@@ -4,8 +4,6 @@ A pre-commit hook may stash the unstaged changes while it runs. A command that r
 miss them.
 """
 
-from __future__ import annotations
-
 import time
 
 from synapse_git.base import files, polling

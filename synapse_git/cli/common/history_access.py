@@ -4,8 +4,6 @@ The edit history stores earlier versions of uncommitted files. It can be opened 
 that records it) is running, or if the repository has been deleted. Start at `OpenHistories.at`.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress

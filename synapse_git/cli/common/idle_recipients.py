@@ -1,7 +1,5 @@
 """Tell a sender that its message or handoff will not wake the recipient."""
 
-from __future__ import annotations
-
 from synapse_git.base import texts
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context

@@ -5,8 +5,6 @@ different name, so the run's claim would block it. Instead the claim is "lent" t
 under the name of the claim's holder.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

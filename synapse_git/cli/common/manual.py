@@ -3,8 +3,6 @@
 A page's name is its path below ``docs/`` without ``.md``, such as ``how-to/land``. The changelog is a page too.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Sequence

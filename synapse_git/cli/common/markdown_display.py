@@ -1,7 +1,5 @@
 """Lay out Markdown for a terminal, and page it if it is long. Importing this loads rich."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Print a command's results to standard output and its messages to standard error, and format tables and claims."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -1,7 +1,5 @@
 """Show output as `git diff` does: on a terminal through Git's pager, and in colour if Git would use it."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

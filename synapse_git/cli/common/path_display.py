@@ -4,8 +4,6 @@ Where Git ignores case, claims store ``README.md`` as ``readme.md``. A `Spelling
 worktree. `spelling` finds the right instance, and caches it for the command.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

@@ -3,8 +3,6 @@
 On a terminal, each update replaces the line. Elsewhere, only the first line is printed.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable, Iterator, Mapping

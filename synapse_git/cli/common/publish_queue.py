@@ -4,8 +4,6 @@ If Ana publishes while Ben's tests are running, his tests are outdated and he ha
 waits in a queue. The hub keeps the queue, and knows which commands each tool call is going to run.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import time

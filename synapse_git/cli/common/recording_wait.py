@@ -4,8 +4,6 @@ Recording a large change can take longer than the agent's hook waits for it. The
 incomplete history.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from contextlib import suppress

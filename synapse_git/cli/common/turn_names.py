@@ -3,8 +3,6 @@
 A "turn" is an agent's work on one prompt. The commands `diff`, `undo`, `redo`, `commit` and `turns` use this module.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 Only a single slip counts as a typo. Words that are merely similar, such as `stop` and `setup`, differ in meaning.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 # In a shorter word, one wrong letter often makes another word: `repo` is no typo of `redo`.

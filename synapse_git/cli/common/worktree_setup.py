@@ -3,8 +3,6 @@
 Our Git hooks are also called the "guard". The hub is the background process that grants claims and records changes.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Mapping
 from contextlib import suppress

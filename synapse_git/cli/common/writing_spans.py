@@ -4,8 +4,6 @@ The edit history then knows that a file which changes at another time was not wr
 `command_spans`.
 """
 
-from __future__ import annotations
-
 from contextlib import AbstractContextManager, nullcontext, suppress
 
 from synapse_git.agents import agent_names

@@ -1,7 +1,5 @@
 """Run `synapse-git` commands for the live view, in the selected worktree."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Let the user write comments on lines of the diff in the live view, and send them to agents together."""
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
 from contextlib import suppress

@@ -3,8 +3,6 @@
 The view is not updated while a dialog is open, so an answer always refers to what is on the screen.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import NamedTuple

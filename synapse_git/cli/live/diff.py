@@ -1,7 +1,5 @@
 """Draw a patch in the live view, and find out where a line of the patch is in the file now."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Load the turns and the patch that the live view shows, in threads, so that keys never wait for them."""
 
-from __future__ import annotations
-
 import contextvars
 import threading
 from collections.abc import Callable, Hashable

@@ -1,7 +1,5 @@
 """Control the terminal for the live view: draw on it, read keys, and hand it to a pager or an editor."""
 
-from __future__ import annotations
-
 import os
 import select
 import signal

@@ -1,7 +1,5 @@
 """The pieces that the live view is drawn from: list items, scrolling lists, and horizontal rules."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import accumulate
 

@@ -5,8 +5,6 @@ server). "Happenings", such as commits and undos, are not in the journal and are
 command keeps printing both, even if the hub restarts.
 """
 
-from __future__ import annotations
-
 import heapq
 import json
 import sys

@@ -4,8 +4,6 @@ Start at `in_words`. The table `WORDS` at the end has the formatting function fo
 are documented in the hub's ``core/events.py``. A claim's "task" is the name under which it is held.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable, Mapping, Sequence

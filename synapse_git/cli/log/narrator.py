@@ -5,8 +5,6 @@ as the claim that an edit takes automatically, or the lock of a running command.
 so the log shows the claim's files instead. Start at `Narrator.tell`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 

@@ -4,8 +4,6 @@ Start at `recover`. A "place" is a path from the command line, together with the
 "sidecar" is a file that belongs to an SQLite database, such as ``a.db-wal`` for ``a.db``.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Print what ``recover`` has restored, what it could not restore, and which commands to run next."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple

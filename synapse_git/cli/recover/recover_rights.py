@@ -4,8 +4,6 @@ Reversing an undo removes the lines that the undo had brought back. By then anot
 for example by taking over the task. The removal does not count as a loss, so nobody would be notified.
 """
 
-from __future__ import annotations
-
 from synapse_git.agents import agent_names
 from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError

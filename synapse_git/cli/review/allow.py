@@ -3,8 +3,6 @@
 Such a call would discard or commit the user's own uncommitted changes, or those of an idle agent.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Sequence

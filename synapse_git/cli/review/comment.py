@@ -1,7 +1,5 @@
 """The command ``comment``: send the user's remark on a line to the agent that wrote the line."""
 
-from __future__ import annotations
-
 import os
 
 import click

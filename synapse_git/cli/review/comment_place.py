@@ -5,8 +5,6 @@ need not mean the file in the current worktree. `find` chooses the worktree by c
 lines.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ A `Work` object has the uncommitted changes of one checkout. A "turn" is all tha
 options for turns, unseen turns and branches are implemented in `diff_turn`, `diff_new` and `diff_branch`.
 """
 
-from __future__ import annotations
-
 import copy
 import sys
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """``diff --branch``: show all changes that a branch has and the main branch lacks, committed or not."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 

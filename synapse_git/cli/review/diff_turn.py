@@ -3,8 +3,6 @@
 A "turn" is all that an agent does for one prompt. A turn's summary has one "part" for each checkout that it changed.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from contextlib import closing

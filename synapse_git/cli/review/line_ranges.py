@@ -3,8 +3,6 @@
 A "turn" is all that an agent does for one prompt. A `Work` object has the uncommitted changes of one worktree.
 """
 
-from __future__ import annotations
-
 import glob
 import math
 import os

@@ -3,8 +3,6 @@
 `diff` and `undo` act on one repository. For each other repository, they suggest the command that does the same there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

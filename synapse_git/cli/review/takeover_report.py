@@ -4,8 +4,6 @@ The report has what the agent needs to finish the other session's task: the user
 claims and their checkpoints.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any

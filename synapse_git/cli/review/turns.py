@@ -3,8 +3,6 @@
 A "turn" is all that an agent does for one prompt.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import closing
 from itertools import pairwise

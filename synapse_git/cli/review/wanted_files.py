@@ -1,7 +1,5 @@
 """Choose the files that ``diff`` shows, and say which of the requested files it leaves out."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 The agent still sees who holds which paths there. The user sees everything.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from synapse_git.base.claim_kinds import ClaimKind

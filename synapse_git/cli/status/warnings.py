@@ -1,7 +1,5 @@
 """Collect the warnings of `status`: anything that leaves work less protected than the user would assume."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Mapping

@@ -3,8 +3,6 @@
 The hub (the background server) serves the page. A link can undo only if it has a secret. Otherwise it is read-only.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

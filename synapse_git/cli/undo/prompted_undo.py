@@ -6,8 +6,6 @@ terminal would ask a question, these functions refuse and suggest a command inst
 A file is "guessed" if it changed while an agent's command ran. The user may have saved it by hand at that moment.
 """
 
-from __future__ import annotations
-
 from synapse_git.changes.undo.request import UndoRequest, UndoResult
 from synapse_git.changes.undo_stack import reasons, ways_on
 from synapse_git.cli.common import output, work_access

@@ -5,8 +5,6 @@
 parameter ``typed`` is the user's command line, from which suggested commands are built.
 """
 
-from __future__ import annotations
-
 import glob
 import os
 from collections.abc import Mapping, Sequence

@@ -5,8 +5,6 @@ A "turn" is all that an agent does for one prompt. The parameter ``typed`` is th
 suggested commands are built.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -7,8 +7,6 @@ the agent that runs the command, or '' for the user.
 the request to the hub (the background server), and prints the result.
 """
 
-from __future__ import annotations
-
 import math
 import os
 from collections.abc import Sequence

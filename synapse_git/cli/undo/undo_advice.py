@@ -4,8 +4,6 @@ The module `ways_on` finds the alternative undos and checks each with a dry run,
 is all that an agent does for one prompt.
 """
 
-from __future__ import annotations
-
 import glob
 import os
 from contextlib import closing

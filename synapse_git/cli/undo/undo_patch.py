@@ -4,8 +4,6 @@ An `Offer` is one hunk, or a change to a whole file. The questions go to standar
 only the result.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping, Sequence
 

@@ -5,8 +5,6 @@ result of a dry run. A "way" is an alternative undo that would work, such as one
 "guessed" if it changed while an agent's command ran, so the user may have saved it by hand at that moment.
 """
 
-from __future__ import annotations
-
 from synapse_git.agents import comment_delivery, comments
 from synapse_git.agents.comments import Comment
 from synapse_git.base import repo_paths, texts

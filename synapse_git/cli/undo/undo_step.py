@@ -4,8 +4,6 @@ A "turn" is all that an agent does for one prompt. Each such `undo` goes one "st
 changed no file (`NextTurn.passed`), and stops at a turn that has to be named explicitly (`NextTurn.halt`).
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from contextlib import closing

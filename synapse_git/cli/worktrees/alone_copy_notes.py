@@ -4,8 +4,6 @@
 those may not match the copy's lock files, such as ``package-lock.json``.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator, Sequence
 

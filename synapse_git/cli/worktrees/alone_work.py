@@ -5,8 +5,6 @@
 and then its submodules.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 Each function raises `UsageError` for an invalid option.
 """
 
-from __future__ import annotations
-
 import os
 
 import click

@@ -1,7 +1,5 @@
 """Print the output of the ``land`` command: each branch's outcome, the progress line, the summary and the JSON."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 from collections.abc import Iterator, Sequence

@@ -3,8 +3,6 @@
 To "prepare" a worktree is to copy dependencies and .env into it, and to run the project's setup command there.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """The options that several commands for worktrees and branches share."""
 
-from __future__ import annotations
-
 import os
 
 import click

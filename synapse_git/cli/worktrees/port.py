@@ -1,7 +1,5 @@
 """The ``port`` command: print a TCP port that is reserved for this worktree."""
 
-from __future__ import annotations
-
 import errno
 
 import click

@@ -1,7 +1,5 @@
 """The ``prepare`` command: copy the main checkout's dependencies, .env and submodules into a linked worktree."""
 
-from __future__ import annotations
-
 import errno
 import os
 import signal

@@ -3,8 +3,6 @@
 `synapse_git.landing.tidy.tidying` decides what to remove.
 """
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from functools import partial
 from typing import Any

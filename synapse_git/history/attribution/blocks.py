@@ -4,8 +4,6 @@
 block ends and the next writer's begins. A "run" is a sequence of consecutive lines. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
 

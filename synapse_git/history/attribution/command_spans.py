@@ -8,8 +8,6 @@ Each span is stored as the name of an empty file in the git dir, because a sandb
 history.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import time

@@ -4,8 +4,6 @@ A tool writes a file all at once. So a change that lacks part of the edit was pr
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from enum import StrEnum

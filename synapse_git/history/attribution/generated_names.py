@@ -4,8 +4,6 @@ An undo deletes such a file because of its name alone. So this list is narrower 
 files: people do write code in ``src/cache/``, and change ``yarn.lock`` by installing packages. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from fnmatch import fnmatchcase
 
 _PATTERNS = """

@@ -1,7 +1,5 @@
 """Attribute a file change to an agent's hooks other than ours, such as one that installs packages at session start."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Say Ana adds a dependency to Cargo.toml, and Ben then runs ``cargo test``, which
 Cargo.lock belong to Ana's change. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from synapse_git.history.attribution import tool_outputs

@@ -4,8 +4,6 @@ If somebody else has changed lines right next to the old or the new position, a 
 lines into one hunk. So each hunk is also split into the moved part and the rest. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from itertools import permutations
 from typing import NamedTuple

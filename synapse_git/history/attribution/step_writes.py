@@ -4,8 +4,6 @@ Most steps write a file only once, so a step that has already written a file is 
 change. This record is kept in memory only.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterable
 from dataclasses import dataclass, field

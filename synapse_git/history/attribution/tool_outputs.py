@@ -3,8 +3,6 @@
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from enum import IntEnum

@@ -5,8 +5,6 @@ contain secrets, so only the hashes are stored, never its text. Stored hashes mu
 change from one release to the next. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 import struct
 from collections.abc import Iterable

@@ -3,8 +3,6 @@
 A "step" is an edit tool's edit, or one command of a shell command line. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import os
 from enum import StrEnum
 

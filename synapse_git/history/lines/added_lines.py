@@ -8,8 +8,6 @@ lines, but he may be fixing her code. A "chain" is an expression that continues 
 that she has ``written``. A "row" is an index into the latter. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 

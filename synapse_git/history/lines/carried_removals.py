@@ -5,8 +5,6 @@ The history keeps a removed line at its position until the removal is committed.
 although no file ever had that line there. So the removed line has to move with the class. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from itertools import groupby, takewhile
 from typing import NamedTuple

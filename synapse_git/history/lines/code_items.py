@@ -5,8 +5,6 @@ contains further items. A real parser would not do: the lines are a fragment of 
 match. Start at `read`. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 

@@ -10,8 +10,6 @@ of a function or class counts twice, since it contains a name.
 Lines are compared by their "fingerprint": their text without what a formatter changes. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Sequence

@@ -9,8 +9,6 @@ The added lines come as `Runs`: several lists of consecutive lines. A "row" is a
 This code runs in hooks, so it uses regular expressions and indentation instead of a parser. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from functools import cached_property

@@ -9,8 +9,6 @@ are in the file now, each with who added it. A `Hunk` replaces the lines ``start
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from synapse_git.history.lines import definition_diff, line_matching

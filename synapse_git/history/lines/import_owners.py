@@ -16,8 +16,6 @@ the statement's history as if Ben had added `c` first. The code that works on wh
 undo hers. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 

@@ -8,8 +8,6 @@ the rest of their file. A statement that the patterns do not match is treated as
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

@@ -9,8 +9,6 @@ list of tokens, and a pair of brackets is one token that has ``items`` of its ow
 `[get, ()]`, and its second token has the items `[url]` and `[retries, =, 3]`. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Sequence
 

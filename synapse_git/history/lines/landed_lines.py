@@ -6,8 +6,6 @@ lacks that line. `between` notes what the landing has changed, and `LandedLines.
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from typing import NamedTuple

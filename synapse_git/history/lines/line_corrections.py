@@ -9,8 +9,6 @@ Start at `find`. `Writers` is a set of agents or the user, and `NOBODY` is the e
 has a letter or digit. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple, Protocol
 

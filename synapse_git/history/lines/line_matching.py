@@ -11,8 +11,6 @@ other. The history needs to know that, to keep track of who owns a line. So thes
 "Layout" is what a formatter changes; see `fingerprint`. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import io
 import re
 from bisect import bisect_right

@@ -14,8 +14,6 @@ first. It relies on `edited_pairs`, which gives the indexes of each old line and
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import pairwise, takewhile
 from typing import NamedTuple, Protocol

@@ -15,8 +15,6 @@ The functions take a file's line history, which includes removed lines. After Be
 by another within a line, here of `load` (``swap.old``) by `read` (``swap.new``). This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from itertools import groupby, pairwise

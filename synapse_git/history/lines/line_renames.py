@@ -9,8 +9,6 @@ says that the writers ``by`` have turned the texts ``before`` into ``after``. Bo
 wrap or join lines. A "group" is the lines that one touch-up has produced. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace

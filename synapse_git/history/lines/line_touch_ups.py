@@ -9,8 +9,6 @@ only one place, such as `min` to `max`, is a rewrite. The "shape" of a line is w
 layout, so `load(path)` and `read( url )` have the same shape. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -15,8 +15,6 @@ A "touch-up" is a change of only a line's layout, its declaration's keyword, or 
 a blank line or a lone bracket. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import repeat

@@ -16,8 +16,6 @@ renames something in Ana's line or changes its layout, the line stays hers. His 
 which has the texts ``before`` and ``after``. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import combinations

@@ -8,8 +8,6 @@ Ana's earlier change is an `Undone`. It has her as its ``owners``, and in ``adde
 their texts without layout. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 

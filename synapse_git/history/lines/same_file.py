@@ -4,8 +4,6 @@ A new file counts as an old one if it has at least half of the old file's lines.
 are ignored. This is the project's only measure for that question. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable
 

@@ -17,8 +17,6 @@ A `Segment` is one hunk of Ben's write. These parts of it are used here:
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Sequence

@@ -21,8 +21,6 @@ current write, until `line_owners.assign_fresh` replaces it. A line is "signific
 "fingerprint" is its text without whitespace, commas, semicolons and the kind of quotes. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import chain, groupby, pairwise
 

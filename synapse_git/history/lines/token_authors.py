@@ -9,8 +9,6 @@ compare by identity, so two `a` in one line are different tokens. A "row" is the
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple

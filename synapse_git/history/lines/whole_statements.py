@@ -14,8 +14,6 @@ removed lines up, as in the right column. It does the same if a line was only wr
 wrapping, its pieces must be adjacent in the list. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from synapse_git.history.lines.line_matching import indentation, opens_list

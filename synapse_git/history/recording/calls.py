@@ -11,8 +11,6 @@ Calls and jobs are stored, so they survive a restart of the hub (our background 
 `Calls.cause_of`.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 import time

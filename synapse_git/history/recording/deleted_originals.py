@@ -5,8 +5,6 @@ b.py is on record as added by her. But others may change those lines just as the
 her work is lost if they do.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Iterator

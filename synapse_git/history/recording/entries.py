@@ -5,8 +5,6 @@ nowhere else, such as in the stash, in a commit or in another file. Start readin
 "person" means the user.
 """
 
-from __future__ import annotations
-
 import stat
 import time
 from typing import NamedTuple

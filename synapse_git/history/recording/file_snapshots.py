@@ -1,7 +1,5 @@
 """Copy the content of changed files into the edit history, and build the record of each file's new state."""
 
-from __future__ import annotations
-
 import stat
 import time
 

@@ -1,7 +1,5 @@
 """Give one agent's recorded work to another, such as a finished subagent's to its session."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection
 

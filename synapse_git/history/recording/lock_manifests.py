@@ -3,8 +3,6 @@
 Whoever has changed a manifest had a reason to update the lock file. That helps to tell whose command wrote it.
 """
 
-from __future__ import annotations
-
 import os
 import posixpath
 from contextlib import suppress

@@ -8,8 +8,6 @@ A `Draft` is one changed file that is about to be stored. Its ``reading.old`` is
 ``reading.base`` is HEAD's version. Changes added to its ``returned`` go back to their earlier owners.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 

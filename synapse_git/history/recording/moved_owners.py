@@ -5,8 +5,6 @@ called the "mover". A file is a list of `Line`, which also has the lines that we
 has just changed and has no writer yet.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

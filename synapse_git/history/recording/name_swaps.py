@@ -5,8 +5,6 @@ another. It counts as a rename if its writer makes the same swap in other places
 files, or in recent writes.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable, Mapping
 from functools import cache

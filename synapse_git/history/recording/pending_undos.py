@@ -4,8 +4,6 @@ The hub (our background process) may be killed between two writes. Without the a
 take the written files for ordinary edits, and `redo` would find nothing to reverse. See `Recorder.record_undo`.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from contextlib import suppress

@@ -4,8 +4,6 @@ The file may have been in a nested repository, or in ignored build output. Someb
 the ignore rule reveals such files, but has not written them.
 """
 
-from __future__ import annotations
-
 from synapse_git.base import files, repo_paths
 from synapse_git.history.lines.writers import PERSON, Writer
 from synapse_git.history.recording.checkout.reading import Reading

@@ -4,8 +4,6 @@ Two agents' commands may both write a file before it is recorded. `Cause.divide`
 what. Each writer's part is a "share". A `Reading` describes one version of the file.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from synapse_git.history.lines.writers import Cause, Share, Writer, names

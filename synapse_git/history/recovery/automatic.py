@@ -3,8 +3,6 @@
 Any case that needs a decision by the user is refused here, and left to the `recover` command.
 """
 
-from __future__ import annotations
-
 from synapse_git.base import repo_paths, sqlite_files
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.recovery import databases

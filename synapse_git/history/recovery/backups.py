@@ -1,7 +1,5 @@
 """Make sure that the edit history has a readable copy of some content before it is overwritten or deleted."""
 
-from __future__ import annotations
-
 import errno
 import os
 import stat

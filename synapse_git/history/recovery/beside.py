@@ -1,7 +1,5 @@
 """Write a saved version next to the current file, for somebody to merge by hand (``recover --beside``)."""
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Sequence

@@ -5,8 +5,6 @@ the losses that it names, and any of its lines without a known writer are credit
 accepted only if the edit history shows that `recover` would really make that write.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import closing, suppress

@@ -8,8 +8,6 @@ The edit history copies each file separately. `of` finds the copies that belong 
 A `Copy` with mode 0 stands for a missing file. An "outdated" copy has an earlier content than the file really had.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import math

@@ -4,8 +4,6 @@ An entry may be older than the installation of synapse-git, for example. After `
 gone without any copy. `keep` copies them from the dropped commit, and records a loss that `recover` can reverse.
 """
 
-from __future__ import annotations
-
 import stat
 import time
 from collections import Counter

@@ -4,8 +4,6 @@ After ``cp .env.example .env``, the user wants the old values back, together wit
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 import codecs
 import re
 

@@ -7,8 +7,6 @@ not recreate a.py. `LaterNames.of` returns the new name if it is beyond doubt, a
 after it. ``lost.base`` is HEAD's version at that time as "MODE BLOB_ID", or '' if the file was not committed.
 """
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
 from contextlib import suppress

@@ -4,8 +4,6 @@ A report of a loss suggests such a command. With the id, the command refers to t
 later losses.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from itertools import pairwise

@@ -4,8 +4,6 @@ A "loss" is the removal of uncommitted changes that survive nowhere else. An age
 into the stash are grouped in the same way.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple

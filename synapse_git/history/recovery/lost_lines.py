@@ -8,8 +8,6 @@ A difference in line endings does not count as a change here, because some versi
 worktree. A `Hunk` replaces the lines from ``start`` up to ``end`` with the lines ``new``. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 
 from synapse_git.history.lines import line_matching

@@ -1,7 +1,5 @@
 """Format the time of a saved version in the way that ``recover --at`` accepts."""
 
-from __future__ import annotations
-
 import time
 
 from synapse_git.base import texts

@@ -1,7 +1,5 @@
 """Keep `recover` from restoring a file that the calling process may not read, such as a secret in a sandbox."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from functools import partial

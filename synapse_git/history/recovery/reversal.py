@@ -12,8 +12,6 @@ An entry is ``clean`` if it left the file matching HEAD. It is ``late`` if the f
 changes were lost with a dropped stash entry.
 """
 
-from __future__ import annotations
-
 import errno
 import stat
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ agent's change disappears by accident. The user may also delete the agent's line
 `may_be_stale` distinguishes the two cases.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from enum import Enum, auto

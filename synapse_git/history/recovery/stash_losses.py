@@ -4,8 +4,6 @@ When `git stash` removes changes from a file, the history notes them as stashed,
 they may exist nowhere, so the history entries have to be updated.
 """
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Collection

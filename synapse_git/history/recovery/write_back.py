@@ -1,7 +1,5 @@
 """Write an earlier version of a file back to disk, after saving a copy of the content that it replaces."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 import time

@@ -4,8 +4,6 @@ In an adoption, uncommitted lines get a new owner. A "turn" is all that an agent
 one row in the history's key-value table of "facts", and expires like any other row there.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from collections import defaultdict

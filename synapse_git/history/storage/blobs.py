@@ -4,8 +4,6 @@ The objects are written with zlib and hashlib rather than pygit2, because those 
 the GIL while they work. In this file, ``blob`` is always an object's id.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import threading

@@ -8,8 +8,6 @@ Each session has one clipboard for each worktree, stored in the history's key-va
 raise `HistoryError`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

@@ -3,8 +3,6 @@
 The damaged database and its copies of files are "set aside": they stay in the folder under other names.
 """
 
-from __future__ import annotations
-
 import os
 import sqlite3
 from contextlib import suppress

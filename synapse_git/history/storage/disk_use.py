@@ -1,7 +1,5 @@
 """Keep the total disk use of all repositories' edit histories below one limit. Start reading at `shrink`."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Sequence
 from contextlib import closing, suppress

@@ -11,8 +11,6 @@ A "writer" is an agent or the user. An `Undone` is an earlier change that is no 
 reformatting, that leaves a line with its owner. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import lru_cache

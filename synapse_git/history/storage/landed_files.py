@@ -5,8 +5,6 @@ landed lines are merged into the file. An editor that still shows the older cont
 its next save. These records let that be noticed and reported.
 """
 
-from __future__ import annotations
-
 import time
 
 import msgspec

@@ -11,8 +11,6 @@ file for each stage:
 A process that changes the files holds a lock on the folder. The recorder of the edit history waits for that lock.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterator

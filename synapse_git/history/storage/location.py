@@ -1,7 +1,5 @@
 """Locate the edit history of a repository. It is kept outside the repository, to survive ``rm -rf .git``."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping

@@ -3,8 +3,6 @@
 Git's author field does not distinguish the agents on one machine, so the edit history stores this itself.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from typing import Literal, NamedTuple, get_args

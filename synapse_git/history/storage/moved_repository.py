@@ -4,8 +4,6 @@ The name of a history's folder depends on the repository's path. So each history
 which `open_store` finds the old folder and renames it.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from contextlib import closing, suppress

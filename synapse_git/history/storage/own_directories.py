@@ -5,8 +5,6 @@ stores would then be another change to record. Jujutsu rewrites the files in ``.
 are nobody's work.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 

@@ -6,8 +6,6 @@ work on one prompt), and lasts until a turn ends with no rebase or merge in prog
 Functions may raise `HistoryError`.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from synapse_git.base import repo_paths

@@ -1,7 +1,5 @@
 """Describe the periods in which a worktree was being recorded. Changes lost at other times may go unnoticed."""
 
-from __future__ import annotations
-
 import time
 from itertools import pairwise
 from typing import NamedTuple

@@ -7,8 +7,6 @@ A "writer" is the agent or user who made a change. The "owners" of a file are th
 agent, and a "turn" is all that an agent does for one prompt.
 """
 
-from __future__ import annotations
-
 import stat
 from enum import Enum, auto
 from typing import Literal

@@ -10,8 +10,6 @@ Each replacement is written to a log before it begins. If the process is killed,
 temporary files.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import stat

@@ -1,7 +1,5 @@
 """Detect that an agent's sandbox hides the edit history."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from synapse_git.base import read_access, texts

@@ -1,7 +1,5 @@
 """Recognise the usual names of files that hold secrets. Git normally ignores them, but somebody may have forgotten."""
 
-from __future__ import annotations
-
 from functools import cache
 
 from synapse_git.history.storage.selection import Patterns

@@ -1,7 +1,5 @@
 """Open the edit history of one repository: an SQLite database, with file contents as Git objects beside it."""
 
-from __future__ import annotations
-
 from synapse_git.history.storage import migrations
 from synapse_git.history.storage.database import HistoryError
 from synapse_git.history.storage.queries.connection import HistoryDamaged

@@ -6,8 +6,6 @@ asks for something else, and undoing that later turn must leave its work alone. 
 Functions may raise `HistoryError`.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from functools import partial

@@ -1,7 +1,5 @@
 """Find the file that a settings file was copied from, as by ``cp .env.example .env``."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 

@@ -4,8 +4,6 @@ The older the versions are, the fewer are kept. It must remain known what an age
 work on one prompt. Start reading at `superfluous`.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple

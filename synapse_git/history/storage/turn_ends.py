@@ -7,8 +7,6 @@ review. Turns recorded by earlier releases have no such record.
 Functions may raise `HistoryError`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

@@ -3,8 +3,6 @@
 Times are in Unix seconds. Functions may raise `HistoryError`.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from synapse_git.agents.agent_names import SUBAGENT, session_of

@@ -5,8 +5,6 @@ file. A "blob" or "copy" is a stored file content. A "plain version" is an entry
 want back.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Collection, Iterator, Sequence

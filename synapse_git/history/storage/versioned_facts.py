@@ -1,7 +1,5 @@
 """Decode facts that state their own format, and that are safe to skip."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Protocol

@@ -4,8 +4,6 @@ A "loss" is a change that removed somebody's uncommitted changes, which survive 
 that deleted, reset or overwrote a file, whether or not that was a loss.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Callable, Iterable, Iterator

@@ -3,8 +3,6 @@
 When a worktree and its branch are deleted, Git deletes their reflogs too. Functions may raise `CheckoutError`.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterable

@@ -3,8 +3,6 @@
 The copy also gets a checkout's "environment": ignored files that the command needs, such as installed dependencies.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress

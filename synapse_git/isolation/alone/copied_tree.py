@@ -7,8 +7,6 @@ Git runs with the original's git dir, so that the original's filters and ignore 
 index file, which belongs to the copy.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Collection, Iterable, Sequence

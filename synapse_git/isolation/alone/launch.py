@@ -4,8 +4,6 @@ Paths that lead into the original checkout, as in PATH or PYTHONPATH, are change
 replaced by a "thin" one, which finds the copy's sources first and the original virtualenv's packages after them.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple

@@ -4,8 +4,6 @@ The copy keeps its ignored files between runs, so that builds are incremental. B
 command runs the tests without building, they could pass on the old code.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Sequence
 from contextlib import suppress

@@ -3,8 +3,6 @@
 The files have the form that they have in a worktree, such as CRLF line endings, not the form in which Git stores them.
 """
 
-from __future__ import annotations
-
 import filecmp
 import os
 import stat

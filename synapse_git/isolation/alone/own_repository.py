@@ -4,8 +4,6 @@ That repository borrows the original's objects and has copies of its refs, but h
 written anew for each run, so whatever a command does with Git there has no lasting effect.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import suppress

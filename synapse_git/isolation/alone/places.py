@@ -7,8 +7,6 @@ The copies are in a temporary directory, for two reasons. A sandbox can write th
 nor a hidden directory, which break some tools.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import time

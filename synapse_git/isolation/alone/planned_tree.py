@@ -3,8 +3,6 @@
 Nothing is written to the repository, because a sandbox may forbid that.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Sequence

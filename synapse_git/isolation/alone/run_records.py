@@ -7,8 +7,6 @@ tree.
 A record is stored beside its private copy, since a sandbox may allow writing nowhere else.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Mapping, Sequence

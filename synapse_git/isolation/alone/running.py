@@ -1,7 +1,5 @@
 """Run a command so that its input, output, signals and exit status behave as if it were run directly."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

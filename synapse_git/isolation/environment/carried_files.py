@@ -4,8 +4,6 @@ Such a file may contain paths into the original checkout, and a command in the c
 So these paths are rewritten to point into the copy. To "carry" a file means to copy it in this way.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import stat

@@ -5,8 +5,6 @@ single files such as ``.env``. To "carry" them means to copy them and to rewrite
 `Carrier.carry`.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Container, Iterator

@@ -5,8 +5,6 @@ A new worktree or private copy starts without the files that Git ignores, but te
 files, such as build output, are not copied. Start at `environment`.
 """
 
-from __future__ import annotations
-
 import codecs
 import os
 import stat

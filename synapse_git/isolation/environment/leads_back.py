@@ -7,8 +7,6 @@ Node and Cargo. `repointed` finds the reverse case, in which the main checkout i
 Throughout, ``root`` is the worktree and ``original`` is the checkout whose sources it should not use.
 """
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Check whether installed dependencies match their lock files, and build the command that installs them."""
 
-from __future__ import annotations
-
 import glob
 import os
 from collections.abc import Collection, Iterator

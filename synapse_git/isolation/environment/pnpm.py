@@ -4,8 +4,6 @@ pnpm installs ``file:`` and injected dependencies as hard links to the project's
 these packages therefore contain everybody's uncommitted changes, until they are linked to the copy's sources.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

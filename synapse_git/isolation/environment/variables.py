@@ -1,7 +1,5 @@
 """Rewrite the environment variables that name a checkout, for commands that run in a copy of that checkout."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

@@ -3,8 +3,6 @@
 A plain copy of the file would lack the data that is still in the write-ahead log, or could catch a write halfway.
 """
 
-from __future__ import annotations
-
 import os
 import sqlite3
 import stat

@@ -1,7 +1,5 @@
 """Find the files whose versions differ between two checkouts of one project, committed or not."""
 
-from __future__ import annotations
-
 import os
 
 from synapse_git.changes.plumbing import line_ends

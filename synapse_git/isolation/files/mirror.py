@@ -5,8 +5,6 @@ anything behind, including links into the original checkout. So no function here
 into an existing file. Every function may raise `OSError`.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Callable

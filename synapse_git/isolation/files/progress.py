@@ -1,7 +1,5 @@
 """Report which directory is being copied, and how many files are done."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from synapse_git.base import repo_paths

@@ -1,7 +1,5 @@
 """Rewrite paths into a checkout (the "original") so that they point into a copy of that checkout."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator, Mapping

@@ -4,8 +4,6 @@ The pre-commit hook runs in the copy, but later hooks run in the checkout. If pr
 commit-msg, that file has to be copied back.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

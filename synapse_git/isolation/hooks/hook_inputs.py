@@ -5,8 +5,6 @@ files, such as dependencies and ``.env``. A hook may also read the user's untrac
 `HookInputs.widen` adds those, up to a size limit.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import stat

@@ -4,8 +4,6 @@ If the hook ran in the shared checkout, a hook manager would hide the other agen
 Some managers then put those lines back in the wrong place.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -5,8 +5,6 @@ replace the checkout's. Each fix is also announced to the edit history, which cr
 user) whose changes are being committed.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Mapping, Sequence

@@ -4,8 +4,6 @@
 reads, so the hub (the background server) may call it too.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from contextlib import suppress

@@ -4,8 +4,6 @@ One file in the state directory lists the assigned ports of all repositories. Th
 hub (the background server), because ``$(synapse-git port)`` must work without a hub.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

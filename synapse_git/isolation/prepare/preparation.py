@@ -6,8 +6,6 @@ runs `Preparation.carry` to copy them, and then `Preparation.finish` once the wo
 Nothing in the worktree is overwritten, so a second run finishes what an interrupted run has begun.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Collection, Iterator, Mapping

@@ -4,8 +4,6 @@ The file records which setup command (``synapse.prepare.run``) has succeeded, an
 has rewritten while copying them.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from contextlib import suppress

@@ -3,8 +3,6 @@
 The command creates what cannot be copied from another checkout, such as a build.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 

@@ -3,8 +3,6 @@
 If it has, the servers in all of its worktrees would try to use the same port.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

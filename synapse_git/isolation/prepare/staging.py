@@ -5,8 +5,6 @@ first written to a staging directory, and then renamed into place. The staging d
 sandbox may allow writing nowhere else on that mount.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Iterator

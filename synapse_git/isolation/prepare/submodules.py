@@ -3,8 +3,6 @@
 A commit is fetched from the submodule's remote only if the original's clone lacks it.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from typing import NamedTuple

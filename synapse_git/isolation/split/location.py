@@ -1,7 +1,5 @@
 """Choose the directory in which `synapse-git split` creates a new worktree."""
 
-from __future__ import annotations
-
 import os
 import re
 from itertools import count

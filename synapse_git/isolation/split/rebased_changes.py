@@ -1,7 +1,5 @@
 """Apply an uncommitted change of a file to a commit other than the one that the change was made on."""
 
-from __future__ import annotations
-
 import stat
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES

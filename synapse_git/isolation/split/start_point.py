@@ -3,8 +3,6 @@
 The changes to move may conflict with that commit, or the commit may bring unmerged commits into the new branch.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from synapse_git.base import texts

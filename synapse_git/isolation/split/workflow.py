@@ -7,8 +7,6 @@ If it fails before any change has arrived in the worktree, it removes what it ha
 second run finishes the job.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Cargo identifies a workspace's crates by relative paths, and detects changed sou
 directory, it may therefore consider another checkout's build to be up to date.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """Find how a Python environment imports a project from its sources: by ``.pth`` files, finders and links."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -4,8 +4,6 @@ Poetry names each virtualenv after a hash of its project's path. This module com
 settings, because asking Poetry takes a second for each project.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import sys

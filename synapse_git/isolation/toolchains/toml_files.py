@@ -1,7 +1,5 @@
 """Read the TOML settings of other tools."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Any
 

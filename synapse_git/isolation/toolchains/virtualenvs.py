@@ -9,8 +9,6 @@ made "whole" instead, with all packages, as uv would make it. A file that is a h
 more, and any other file is copied.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -4,8 +4,6 @@ The map locates packages in Yarn's global cache by paths relative to the project
 those paths would lead nowhere.
 """
 
-from __future__ import annotations
-
 import os
 import re
 

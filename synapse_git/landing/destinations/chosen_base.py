@@ -4,8 +4,6 @@ The base is stored in the branch's section of Git's configuration. Git renames a
 the branch.
 """
 
-from __future__ import annotations
-
 from synapse_git.landing.model import results
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.steps import Steps

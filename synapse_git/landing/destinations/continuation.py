@@ -7,8 +7,6 @@ previous task's commits there.
 Start reading at `dropped_by_push`. A "move" is an entry of a reflog. Importing this module loads pygit2.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 

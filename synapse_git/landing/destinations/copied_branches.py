@@ -4,8 +4,6 @@ A copy may be a colleague's branch that was checked out for review. ``land --pr 
 push it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 

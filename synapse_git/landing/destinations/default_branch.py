@@ -1,7 +1,5 @@
 """Update this clone after a remote has renamed its default branch, which ``git fetch`` does not do."""
 
-from __future__ import annotations
-
 import os
 
 from synapse_git.landing.destinations.network import Network

@@ -4,8 +4,6 @@ Git keeps such a file until a ``git gc`` two weeks later, so a fetch that is sto
 A watchdog runs this module, with the id of a process group, if the process that has started the command is killed.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """Name the repositories of a pull request in the form that GitHub's ``gh`` and GitLab's ``glab`` need."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping

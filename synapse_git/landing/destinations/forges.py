@@ -1,7 +1,5 @@
 """Find or open a pull request on a "forge" (a hosting service), with ``gh`` for GitHub or ``glab`` for GitLab."""
 
-from __future__ import annotations
-
 import json
 import re
 from abc import ABC, abstractmethod

@@ -4,8 +4,6 @@ The caller runs `HeadUpdate.prepare`, updates the files, and then runs `HeadUpda
 between, Git reaches the end of its input, and leaves the branch where it was.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import tempfile

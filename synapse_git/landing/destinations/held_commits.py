@@ -1,7 +1,5 @@
 """Refuse to rebase or squash a branch whose commits are also part of a tag or another unmerged remote branch."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from synapse_git.base import repo_paths, texts

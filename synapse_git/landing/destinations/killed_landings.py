@@ -3,8 +3,6 @@
 Every command runs this check, so this module imports as little as possible.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 

@@ -4,8 +4,6 @@ For example, landing a branch of ``develop`` on main would bring the commits of 
 that a branch belongs on is called its "base".
 """
 
-from __future__ import annotations
-
 from synapse_git.base import repo_paths, texts
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.outcome import NotLanded, Reason

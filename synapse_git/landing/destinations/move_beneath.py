@@ -7,8 +7,6 @@ The branch itself moves last. Until then, `half_moves` can undo everything, usin
 Importing this module loads pygit2.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Sequence
 from contextlib import ExitStack, suppress

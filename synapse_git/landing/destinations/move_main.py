@@ -1,7 +1,5 @@
 """Fast-forward main, together with its checkout if it has one."""
 
-from __future__ import annotations
-
 import os
 import time
 

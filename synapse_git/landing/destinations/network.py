@@ -4,8 +4,6 @@ Unlike the local Git commands that `Steps` runs, these can be interrupted. They 
 the terminal.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """Write the title and the description of a new pull request."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from contextlib import suppress

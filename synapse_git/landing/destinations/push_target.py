@@ -1,7 +1,5 @@
 """Choose the remote to which a branch is pushed for its pull request."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from synapse_git.repo import checkout, git, remotes

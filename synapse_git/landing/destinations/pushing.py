@@ -1,7 +1,5 @@
 """Push a tested commit as the user's own ``git push`` would: with the same hooks, and the same input for them."""
 
-from __future__ import annotations
-
 import io
 import os
 from contextlib import suppress

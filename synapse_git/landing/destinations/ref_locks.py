@@ -7,8 +7,6 @@ and a lock is removed only if it matches that record.
 In a repository that uses reftable, nothing shows which update a lock belongs to, so the lock is never removed.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

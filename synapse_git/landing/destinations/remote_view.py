@@ -4,8 +4,6 @@ A real landing uses `LiveRemoteView`, which asks over the network. A plan, which
 which relies on the last fetch.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping

@@ -3,8 +3,6 @@
 A landing that waits for its turn reads this, and so do the views that show the repository's state.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import time

@@ -4,8 +4,6 @@ A worktree with a detached HEAD counts as a branch whose name is the worktree's 
 such a name.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from contextlib import suppress

@@ -4,8 +4,6 @@ With ``--separate-git-dir``, Git does not record where that checkout is. `land` 
 and stores the answer in a file. All code that lists the branches reads that file through `root`.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Define what the `land` command passes to the landing code: the caller, its settings, and a way to print."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass

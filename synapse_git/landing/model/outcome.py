@@ -1,7 +1,5 @@
 """Define the result of landing one branch, and the exception that stops a landing."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum

@@ -6,8 +6,6 @@ commit that main lacks.
 A reflog here is a sequence of `RefMove` entries, newest first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from itertools import takewhile
 

@@ -1,7 +1,5 @@
 """Store how the latest landings ended, for `status` and `log`. The file is in ``synapse/land/`` of the git dir."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Mapping

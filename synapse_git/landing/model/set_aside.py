@@ -4,8 +4,6 @@ When it is unclear whether a file can be deleted with its worktree, the file is 
 git dir.
 """
 
-from __future__ import annotations
-
 import os
 import tempfile
 import time

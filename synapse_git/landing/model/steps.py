@@ -8,8 +8,6 @@ The shell gets the file descriptor of the landing lock as its standard input. It
 next `land` waits for the step to end.
 """
 
-from __future__ import annotations
-
 import subprocess
 import tempfile
 from collections.abc import Collection, Mapping, Sequence

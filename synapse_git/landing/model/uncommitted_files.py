@@ -1,7 +1,5 @@
 """List the uncommitted files that a landing must not touch, and the files that its tests leave behind."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Mapping
 

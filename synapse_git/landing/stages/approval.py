@@ -8,8 +8,6 @@ An approval consists of ids that name what the question showed, such as the last
 `landing_question.ids` builds them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, nullcontext
 

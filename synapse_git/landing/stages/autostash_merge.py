@@ -4,8 +4,6 @@ That command stashes the changes, moves main, and applies the changes again. `ad
 shows that the changes apply cleanly, and the stash would lose nothing.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Sequence
 

@@ -4,8 +4,6 @@ The prediction need not be complete: a failure that is missed here only costs a 
 loads pygit2.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 

@@ -6,8 +6,6 @@ changelogs in which both sides have only added entries, and `merging` makes Git 
 Importing this module loads pygit2.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -1,7 +1,5 @@
 """Show the conflicts in files, so that an agent can resolve them without reading the files first."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from synapse_git.base import files, repo_paths, row_lists, texts

@@ -4,8 +4,6 @@ Say main has changed package-lock.json. The tests then run with the new lock fil
 installed from the old one.
 """
 
-from __future__ import annotations
-
 from synapse_git.base import path_lists, texts
 from synapse_git.isolation.environment import ignored_files, lock_files
 from synapse_git.landing.model import branches

@@ -3,8 +3,6 @@
 "Main" stands for whichever branch the branch goes into. To "combine" a branch with main is to rebase or merge it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple, Protocol
 

@@ -1,7 +1,5 @@
 """Keep a rebase or a merge from overwriting an ignored file, which Git does without asking. Start at `protect`."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Iterator
 

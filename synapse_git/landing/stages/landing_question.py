@@ -4,8 +4,6 @@ An id is a short text for one thing that the question shows, such as "land up to
 so that the landing can later check that it does no more than the user saw.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from synapse_git.base import texts

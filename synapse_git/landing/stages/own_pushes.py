@@ -7,8 +7,6 @@ The decision relies on the last fetch. That is safe because the push uses ``--fo
 remote branch has moved since.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

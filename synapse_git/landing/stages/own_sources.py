@@ -5,8 +5,6 @@ in a worktree that lies inside the main checkout, and use the main checkout's. T
 running the branch's code.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator, Mapping

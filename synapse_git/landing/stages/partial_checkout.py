@@ -4,8 +4,6 @@ On a full disk, or when a filter fails, HEAD stays where it was. But some files 
 are cut off or missing. Start reading at `put_back`.
 """
 
-from __future__ import annotations
-
 import os
 import tempfile
 from collections.abc import Mapping, Sequence

@@ -4,8 +4,6 @@ Only the user knows whether the reverted changes should come back. So a landing 
 and offers both choices, and the branch is not removed.
 """
 
-from __future__ import annotations
-
 from synapse_git.base import repo_paths, texts
 from synapse_git.landing.model.branches import Branch
 from synapse_git.landing.model.outcome import NotLanded, Reason

@@ -1,7 +1,5 @@
 """Fill in the report of a pull or a rebase: which commits come in, which are left out, and what has failed."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress

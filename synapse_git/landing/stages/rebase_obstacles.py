@@ -4,8 +4,6 @@ An obstacle is returned as text that can follow the word "because", such as "Ben
 is no obstacle. Functions may raise `CheckoutError`.
 """
 
-from __future__ import annotations
-
 import os
 import re
 

@@ -1,7 +1,5 @@
 """Build the notes in a landing's report, which point out things that the user may want to check."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 

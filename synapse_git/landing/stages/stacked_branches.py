@@ -4,8 +4,6 @@ With ``rebase.updateRefs``, Git moves every branch that points at one of the reb
 long-lived branch, or to a branch with another agent's commits.
 """
 
-from __future__ import annotations
-
 from synapse_git.base import texts
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch

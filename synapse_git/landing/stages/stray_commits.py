@@ -4,8 +4,6 @@ If the landing fails, it resets the branch to where it was, and such a commit is
 notes `reflog_length` before the rebase or merge, and passes it to `warnings` afterwards.
 """
 
-from __future__ import annotations
-
 from synapse_git.base import texts
 from synapse_git.landing.model.branches import Branch
 from synapse_git.repo import checkout, reflogs, refs

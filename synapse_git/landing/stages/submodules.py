@@ -4,8 +4,6 @@ Git leaves each submodule at its old commit. Tests would then run against the wr
 revert the submodule's update.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from typing import NamedTuple

@@ -4,8 +4,6 @@
 a rebase. Start reading at `find`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from synapse_git.landing.model import own_commits

@@ -1,7 +1,5 @@
 """Find the agents that still need a worktree that `tidy` would remove."""
 
-from __future__ import annotations
-
 from synapse_git.agents import agent_tasks
 from synapse_git.agents.known_actors import KnownActors
 from synapse_git.landing.model.invocation import LandContext

@@ -4,8 +4,6 @@ A file may be deleted only if it exists elsewhere, or can certainly be rebuilt. 
 not prove that, so such a directory is saved for a while ("set aside").
 """
 
-from __future__ import annotations
-
 import filecmp
 import os
 from contextlib import suppress

@@ -3,8 +3,6 @@
 Git deletes a worktree's private refs, and the repositories of its submodules, along with the worktree.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from itertools import pairwise

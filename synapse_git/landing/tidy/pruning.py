@@ -3,8 +3,6 @@
 This is ``git fetch --prune`` for those branches only. Whether to prune other remote-tracking refs is the user's choice.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection
 

@@ -3,8 +3,6 @@
 `judge` decides whether they can be removed, and `carry_out` removes them.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator, Sequence

@@ -4,8 +4,6 @@
 checks whether each worktree can be removed without loss.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple

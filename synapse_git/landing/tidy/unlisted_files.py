@@ -3,8 +3,6 @@
 Git does not look into the directory of a submodule that is not checked out, nor at anything named ``.git``.
 """
 
-from __future__ import annotations
-
 import os
 import unicodedata
 from collections.abc import Collection, Iterator

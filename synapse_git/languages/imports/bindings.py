@@ -4,8 +4,6 @@ This shows whether a name still exists in some version of a project, such as the
 `Bindings.in_file` or `Bindings.in_module`.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence

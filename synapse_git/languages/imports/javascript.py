@@ -4,8 +4,6 @@ An import can be a relative path, an alias from tsconfig.json, or a package in t
 `JavaScriptResolver.resolve`.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

@@ -3,8 +3,6 @@
 Malformed content is treated as if it were absent. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import json
 import posixpath
 import re

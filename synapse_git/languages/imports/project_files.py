@@ -1,7 +1,5 @@
 """Define the access to a project's files that is needed to resolve imports."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterable, Iterator
 from typing import Protocol

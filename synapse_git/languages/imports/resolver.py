@@ -4,8 +4,6 @@ A "landmark" is a file that an import can lead to from anywhere in the project, 
 Java class. Landmarks are indexed by their file names.
 """
 
-from __future__ import annotations
-
 import posixpath
 import sys
 from collections.abc import Iterator, Mapping, Sequence

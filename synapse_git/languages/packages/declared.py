@@ -3,8 +3,6 @@
 The entry points are `packages` and `settings`. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping
 from fnmatch import fnmatchcase

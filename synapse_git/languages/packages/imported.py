@@ -3,8 +3,6 @@
 The module's name is guessed from the package's name. Nothing that is installed is read. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 import sys

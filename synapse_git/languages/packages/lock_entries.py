@@ -4,8 +4,6 @@ Package managers write these files in a fixed layout. So a regular expression ca
 than a parser would. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterable, Mapping

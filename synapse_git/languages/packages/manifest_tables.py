@@ -3,8 +3,6 @@
 `declared` reads the result. Each function raises ValueError for a file that it cannot parse. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 

@@ -4,8 +4,6 @@ Parsing is slow. The search for broken merges compares these words first, to dec
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections import Counter

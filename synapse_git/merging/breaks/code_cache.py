@@ -3,8 +3,6 @@
 A `Version` is a blob's id or a file in a worktree. It is '' if the file does not exist.
 """
 
-from __future__ import annotations
-
 import os
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence

@@ -3,8 +3,6 @@
 Git cannot be asked, because that version may not be checked out in any worktree.
 """
 
-from __future__ import annotations
-
 import posixpath
 from functools import lru_cache
 

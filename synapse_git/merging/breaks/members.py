@@ -9,8 +9,6 @@ globals of JavaScript scripts, and for Rust's macros and inline modules.
 An "owner" is the class or type that a member belongs to, here ``Cart``. Start reading at `is_lost`.
 """
 
-from __future__ import annotations
-
 import posixpath
 
 from synapse_git.languages import parsers

@@ -4,8 +4,6 @@ Only the files' declarations are merged, not their text. ``remover`` is the side
 ``user`` is the side that may have added uses of them.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterable
 from dataclasses import replace

@@ -4,8 +4,6 @@ A "side" is a branch or worktree, and its "base" is the commit that it is compar
 `Remover` for a side on this machine, and `PeerRemover` for a side on another machine.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple, Protocol
 

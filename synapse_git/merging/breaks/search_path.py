@@ -3,8 +3,6 @@
 The repository does not record Python's search path, so the answer cannot be certain.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterable
 

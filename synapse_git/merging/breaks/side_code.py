@@ -4,8 +4,6 @@ A "side" is a branch or worktree, and its "base" is the commit that it is compar
 uses this index to parse only the files that could matter.
 """
 
-from __future__ import annotations
-
 import posixpath
 from bisect import bisect_right
 from collections import Counter

@@ -4,8 +4,6 @@ The report of a broken merge can then give the new name or file. A "side" is the
 removal, and its "base" is the commit that it is compared with.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from bisect import bisect_left

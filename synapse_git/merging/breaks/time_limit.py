@@ -1,7 +1,5 @@
 """Limit how long the search for broken merges may take. The same deadline stops Git commands and our own loops."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager

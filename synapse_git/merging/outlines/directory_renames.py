@@ -4,8 +4,6 @@ If Ana renames a directory while Ben adds a file to it, Git by default reports a
 of the two branches or worktrees, and its "base" is the commit that it is compared with.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator
 

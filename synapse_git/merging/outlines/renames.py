@@ -1,7 +1,5 @@
 """Find the new name of a file that has been renamed. Git detects renames only in staged or committed changes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 
 from synapse_git.history.lines import same_file

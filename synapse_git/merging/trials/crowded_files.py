@@ -5,8 +5,6 @@ with the algorithm that its merge uses, and the diffs are compared here. A pair 
 merged by Git.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence

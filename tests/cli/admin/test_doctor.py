@@ -4,8 +4,6 @@
 `demo` shows the main features in a scratch repository.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """Tests for `hub start`, `hub stop`, `hub restart`, `hub status` and `hub run`."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

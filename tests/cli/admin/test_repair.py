@@ -1,7 +1,5 @@
 """`doctor --fix` repairs what is safe to repair, reports it, and leaves everything else alone."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

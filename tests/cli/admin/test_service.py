@@ -1,7 +1,5 @@
 """Tests for `hub install-service`: its unit file, other people's files, and its calls to systemd or launchd."""
 
-from __future__ import annotations
-
 import plistlib
 import shutil
 import sys

@@ -3,8 +3,6 @@
 ``with`` holds a lock while a command runs, and ``claim --name`` holds one until it is released.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Tests for the MCP server, which offers our commands as tools to agents that have no hooks."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess

@@ -1,7 +1,5 @@
 """Tests for `log`: --limit, output on a terminal, and --follow across restarts of the hub."""
 
-from __future__ import annotations
-
 import json
 import os
 import pty

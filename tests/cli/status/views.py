@@ -1,7 +1,5 @@
 """Read what `status`, the overview and the read-only page show."""
 
-from __future__ import annotations
-
 import http.client
 from urllib.parse import urlsplit
 

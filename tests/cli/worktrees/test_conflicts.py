@@ -1,7 +1,5 @@
 """`conflicts` reports what would conflict if it were merged now, and changes nothing."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

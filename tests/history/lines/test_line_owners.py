@@ -1,7 +1,5 @@
 """Line owners where a diff is ambiguous or a file is unusual. These tests use no repository."""
 
-from __future__ import annotations
-
 from textwrap import indent
 
 import pytest

@@ -1,7 +1,5 @@
 """Owners and losses in a real repository: files that are not plain text, and sequences that once went wrong."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -1,7 +1,5 @@
 """The hashes by which Codex trusts our hooks."""
 
-from __future__ import annotations
-
 # What Codex itself wrote into its configuration when its user trusted these hooks, by event and position.
 TRUSTED = {
     "pre_tool_use:0": "ece4085a36a6ff5335e172332e1d770cbb6977d6273a15a06f5e083aae6b1229",

@@ -1,7 +1,5 @@
 """Installing, detecting and removing our hooks in a coding agent's configuration that somebody else wrote."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Which file `agents install` writes the hooks to, and whether the agent runs them from there."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

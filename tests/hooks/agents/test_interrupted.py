@@ -1,7 +1,5 @@
 """Installing or uninstalling agent hooks is killed at any line. The user's configuration survives exactly."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

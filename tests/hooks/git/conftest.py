@@ -1,7 +1,5 @@
 """Fixtures for Git hook tests: one hub per test module, and a guarded repository that is copied per test."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Iterator

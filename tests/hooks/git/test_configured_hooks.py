@@ -1,7 +1,5 @@
 """Hooks that are defined in Git's config still run when the hooks directory is bypassed or replaced."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

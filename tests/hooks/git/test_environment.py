@@ -1,7 +1,5 @@
 """The Git hooks in adverse conditions: odd environments, other shells, and damaged or endless files."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Installing where core.hooksPath is set: an include points Git to our directory, which forwards each hook."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

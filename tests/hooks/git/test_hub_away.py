@@ -1,7 +1,5 @@
 """Git hooks when the hub is stopped, hangs, cannot start or is untrusted, or when our program is gone."""
 
-from __future__ import annotations
-
 import os
 import select
 import shutil

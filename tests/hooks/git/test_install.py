@@ -1,7 +1,5 @@
 """Install and uninstall our Git hooks beside existing hooks, where core.hooksPath is not set."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The guard works beside the real husky, lefthook and pre-commit, whichever is installed first."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Only one hub grants a repository's claims, whatever home or state directory a caller has."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from pathlib import Path

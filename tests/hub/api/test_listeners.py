@@ -4,8 +4,6 @@ The loopback listener serves local clients that have the token. The peer listene
 hubs.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import re

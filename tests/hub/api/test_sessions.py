@@ -1,7 +1,5 @@
 """WebSocket sessions over a real socket: name ownership, message delivery and disconnection."""
 
-from __future__ import annotations
-
 import base64
 import json
 import socket

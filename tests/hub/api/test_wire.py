@@ -1,7 +1,5 @@
 """The hub's HTTP API as a raw client sees it: response formats, refusals, and misbehaving clients."""
 
-from __future__ import annotations
-
 import json
 import re
 import socket

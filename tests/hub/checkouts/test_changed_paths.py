@@ -1,7 +1,5 @@
 """Find the paths that a commit or a ref update changes. The tests use real repositories and no hub."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

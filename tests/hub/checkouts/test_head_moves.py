@@ -1,7 +1,5 @@
 """Detect moves of HEAD by reading its reflog."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Find the checkouts that a set of ref updates affects."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

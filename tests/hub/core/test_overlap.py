@@ -1,7 +1,5 @@
 """Filter many paths at once through the index of claimed paths."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

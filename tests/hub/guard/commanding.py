@@ -1,7 +1,5 @@
 """Fixtures for tests of agents' commands: a shared hub, and a template repository that each test copies."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from itertools import count

@@ -1,7 +1,5 @@
 """Two agents ask for the same free file in the same instant."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from pathlib import Path

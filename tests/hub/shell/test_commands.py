@@ -1,7 +1,5 @@
 """What the parser tells the rules and the edit history about a command line, without running it."""
 
-from __future__ import annotations
-
 import itertools
 import time
 

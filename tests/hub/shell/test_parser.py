@@ -1,7 +1,5 @@
 """The parser predicts exactly which files a command line writes and removes. Real bash is the oracle."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """Runs a hub under libfaketime, so that a test can set the hub's clocks while it runs."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Fixtures that set up a team of hubs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack
 from functools import cache

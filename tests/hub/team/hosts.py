@@ -1,7 +1,5 @@
 """Simulates several machines on one computer. Each is a `Box` with its own hub and its own clone."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

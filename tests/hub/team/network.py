@@ -3,8 +3,6 @@
 One user namespace encloses them all, so no privileges are needed. Linux only.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """A TCP proxy between two hosts, with which a test delays, drops or cuts their traffic."""
 
-from __future__ import annotations
-
 import queue
 import random
 import socket

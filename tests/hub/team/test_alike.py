@@ -1,7 +1,5 @@
 """A request that a member forwards gets the same answer as one made at the owner, even with odd values."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

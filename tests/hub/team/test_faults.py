@@ -3,8 +3,6 @@
 Each request must still take effect only once, and no agent may work on a path that another agent holds.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

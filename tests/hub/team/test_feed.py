@@ -1,7 +1,5 @@
 """The feed is the owner's stream of changes. It sends a peer all that concerns that peer, and nothing else."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from contextlib import closing

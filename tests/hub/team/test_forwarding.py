@@ -3,8 +3,6 @@
 Each request must take effect only once, and every refusal must name its reason.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterator
 from pathlib import Path

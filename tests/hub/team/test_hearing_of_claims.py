@@ -1,7 +1,5 @@
 """What an agent hears of the claims of another machine, and what those claims let it do."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.simulated_agent.agent import SimulatedAgent

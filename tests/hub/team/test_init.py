@@ -1,7 +1,5 @@
 """`team init` while agents are at work. Claims from before the team must conflict with the members' claims."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine, Iterator
 from pathlib import Path

@@ -3,8 +3,6 @@
 The tests pass all clock readings as arguments.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A hub leaves its team, or the owner removes it."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, heard, invite, join

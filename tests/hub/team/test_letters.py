@@ -1,7 +1,5 @@
 """A message for an agent on another hub arrives there once, however often the feed repeats it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What a hub does when it cannot open the port on which it listens for other hubs."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import socket

@@ -1,7 +1,5 @@
 """Hubs whose links go down and whose packets get lost. The kernel causes these faults, not a proxy."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest

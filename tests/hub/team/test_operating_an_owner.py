@@ -1,7 +1,5 @@
 """Back up, restore and watch a team's owner, by the commands in the docs."""
 
-from __future__ import annotations
-
 import shutil
 import socket
 import sqlite3

@@ -3,8 +3,6 @@
 Every combination of hub.toml and the journal's memory is compared with an independent statement of the rule.
 """
 
-from __future__ import annotations
-
 from itertools import product
 
 import pytest

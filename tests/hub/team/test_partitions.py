@@ -1,7 +1,5 @@
 """Teams on a network that fails for minutes. A path never has two holders, and cached leases expire in time."""
 
-from __future__ import annotations
-
 import json
 import os
 import random

@@ -1,7 +1,5 @@
 """`PeerClient` against a scripted server, especially whether an unanswered request may have arrived."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 from collections.abc import Awaitable, Callable

@@ -1,7 +1,5 @@
 """A checkout moves to another namespace after agents have taken claims in it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from pathlib import Path

@@ -3,8 +3,6 @@
 The holder is notified exactly once, however long the owner was unreachable.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from contextlib import closing

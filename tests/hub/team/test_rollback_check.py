@@ -4,8 +4,6 @@ It detects the rollback from stamps, in which its peers say how far they have se
 process.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import AsyncIterator, Iterator

@@ -4,8 +4,6 @@ No history may violate an invariant of the real protocol (see `World`). Each sub
 and some history must expose that. This shows that the simulation can find such bugs.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

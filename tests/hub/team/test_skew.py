@@ -3,8 +3,6 @@
 The tests check which requests the owner accepts, and how long a cached lease stays valid.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import time

@@ -1,7 +1,5 @@
 """Standby hubs, which share the leader's journal in a database, as their operator sees them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path

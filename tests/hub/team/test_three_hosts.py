@@ -1,7 +1,5 @@
 """Three hub processes. The two members reach the owner through proxies that cut, delay or lose traffic."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

@@ -3,8 +3,6 @@
 That release could transfer a namespace to another hub, so its journals may contain events of such transfers.
 """
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Waiting for a claim that is being taken by force from an agent on another hub."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from synapse_git.base.constants import REVOCATION_SECONDS

@@ -1,7 +1,5 @@
 """The watcher covers a team's claims, even if the guard was installed before the team was set up."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """What `claim` and `conflicts` say about the unmerged work of other machines."""
 
-from __future__ import annotations
-
 from synapse_git.base.errors import EXIT_CHECKOUT
 from tests.hub.team.hosts import switch
 from tests.support.waiting import until

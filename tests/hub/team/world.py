@@ -9,8 +9,6 @@ choice comes from a seeded random generator, and only the world knows the true t
 verifies that no trusted lease covers a path that another agent really holds.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from copy import deepcopy

@@ -4,8 +4,6 @@ Claims are taken and released at random. `Checkouts.perform` runs a Git command 
 changes a path that another agent holds, and a command is refused only if it would have.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable
 from pathlib import Path

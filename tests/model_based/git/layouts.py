@@ -1,7 +1,5 @@
 """The repository layouts in which the Git state machine gets its two checkouts."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 It only asks Git and the hub, and imports none of the guard's logic.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Iterable

@@ -4,8 +4,6 @@ The oracle reads ``git log`` and the live claims, and knows who overrode the gua
 holder's commits may change a path that is claimed at that moment. Every refused command would have changed such a path.
 """
 
-from __future__ import annotations
-
 import os
 
 import pytest

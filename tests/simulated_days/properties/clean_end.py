@@ -4,8 +4,6 @@ Once all work is merged and tidied, no problem needs the user's attention, no cl
 removed worktrees.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.simulated_days.day import Day

@@ -1,7 +1,5 @@
 """Property 5: the commands that the product suggests can be run, and no command ends in a traceback."""
 
-from __future__ import annotations
-
 import re
 
 from tests.simulated_days.day import Day

@@ -3,8 +3,6 @@
 If the user rewrites a line that an agent has just written, the new line belongs in that agent's commit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from tests.simulated_days import marks

@@ -3,8 +3,6 @@
 They bring back nothing that the user removed, and touch only the files that the advice is about.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 

@@ -9,8 +9,6 @@ here:
 - A background command writes while no call is open.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Mapping, Sequence
 

@@ -4,8 +4,6 @@ A mark may vanish only if its writer removed it, if the user approved its remova
 that brings it back. The further cases that are not judged are counted as an `Exemption`.
 """
 
-from __future__ import annotations
-
 import re
 
 from tests.simulated_days import marks, printed, questions

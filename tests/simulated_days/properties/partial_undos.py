@@ -1,7 +1,5 @@
 """Part of property 4: undos of a part of a turn, of several turns, or with ``--force``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

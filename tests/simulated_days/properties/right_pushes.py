@@ -3,8 +3,6 @@
 A push by ``synapse-git`` adds only the marks of the branch and of its base, and removes no unmerged mark.
 """
 
-from __future__ import annotations
-
 from tests.simulated_days import marks, printed
 from tests.simulated_days.day import Day
 from tests.simulated_days.exemptions import Exemption

@@ -1,7 +1,5 @@
 """Part of properties 4 and 7: a patch, a commit or an undo keeps the order of each file's lines."""
 
-from __future__ import annotations
-
 import itertools
 from collections import Counter
 from collections.abc import Iterable

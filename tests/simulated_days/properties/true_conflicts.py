@@ -4,8 +4,6 @@ A *verdict* is Git's answer for two branches: True for a conflict, False for non
 the work is merged.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 from collections.abc import Iterable

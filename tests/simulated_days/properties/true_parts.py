@@ -1,7 +1,5 @@
 """Part of property 7: ``commit``, ``split`` and ``undo WRITER`` take exactly the requested changes."""
 
-from __future__ import annotations
-
 import re
 
 from tests.simulated_days import marks, printed

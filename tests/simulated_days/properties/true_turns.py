@@ -1,7 +1,5 @@
 """Property 4: a turn's diff shows exactly the marks that its agent wrote or removed. See also `true_undos`."""
 
-from __future__ import annotations
-
 from tests.simulated_days import marks, patches
 from tests.simulated_days.day import Day
 from tests.simulated_days.exemptions import Exemption

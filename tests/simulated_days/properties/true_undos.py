@@ -3,8 +3,6 @@
 Reversing the undo restores the files exactly.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import replace
 

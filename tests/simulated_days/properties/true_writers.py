@@ -4,8 +4,6 @@ A *change* is a mark with a sign. ``+ann_0042`` is in the files and not in HEAD,
 the files.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping

@@ -5,8 +5,6 @@ An approved call takes nothing beyond that, and is not refused afterwards. A que
 What was shown is read from the question's text, against the state of the repositories when it was asked.
 """
 
-from __future__ import annotations
-
 import re
 
 from tests.simulated_days import marks, printed, questions

@@ -4,8 +4,6 @@ The other properties check who wrote the marks at a block's ends. This one check
 stays with them. See `blocks`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 

@@ -3,8 +3,6 @@
 Others may go on working while the question is open.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

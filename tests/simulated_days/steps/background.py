@@ -4,8 +4,6 @@ Each command begins with a fake ``pytest`` that blocks until the step calls `wai
 the command runs.
 """
 
-from __future__ import annotations
-
 import time
 
 from tests.simulated_days.day import Day

@@ -1,7 +1,5 @@
 """Steps that start a branch, switch branches, reuse a branch's name, or check out somebody else's branch."""
 
-from __future__ import annotations
-
 from tests.simulated_days.day import Day
 from tests.simulated_days.facts import Kind
 from tests.simulated_days.machine import Machine

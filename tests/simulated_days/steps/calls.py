@@ -1,7 +1,5 @@
 """Steps in which an agent runs the project's tools, or joins commands with ``&&``. The user may save meanwhile."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """People and agents commit, stash, rewrite history, pull and push, with plain Git."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.simulated_days.day import Day

@@ -1,7 +1,5 @@
 """A colleague without the guard works on the remote, and merges pull requests as a forge does."""
 
-from __future__ import annotations
-
 from tests.simulated_days.day import Day
 from tests.simulated_days.steps import chores, editing
 from tests.simulated_days.steps.drawing import Theme, one_of, step

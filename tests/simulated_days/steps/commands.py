@@ -1,7 +1,5 @@
 """Steps in which the user runs synapse-git's commands, and some of the commands that those suggest."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.simulated_days import printed

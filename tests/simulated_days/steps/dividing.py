@@ -1,7 +1,5 @@
 """People and agents commit or split off a part of the work, and start worktrees with ``new``."""
 
-from __future__ import annotations
-
 from tests.simulated_days.day import Day
 from tests.simulated_days.facts import Actor, Kind
 from tests.simulated_days.properties import true_parts, true_writers

@@ -1,7 +1,5 @@
 """The registry of steps, and helpers with which a step picks a random actor and worktree."""
 
-from __future__ import annotations
-
 import enum
 import functools
 from collections.abc import Callable, Sequence

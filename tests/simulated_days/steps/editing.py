@@ -1,7 +1,5 @@
 """People and agents edit, add, move and delete files, and throw changes away."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.simulated_days import marks

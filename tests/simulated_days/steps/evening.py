@@ -1,7 +1,5 @@
 """The end of every day: sessions end, losses are brought back, and all work is merged and tidied."""
 
-from __future__ import annotations
-
 from tests.simulated_days.day import Day
 from tests.simulated_days.facts import Kind
 from tests.simulated_days.machine import Machine

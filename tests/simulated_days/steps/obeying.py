@@ -3,8 +3,6 @@
 An agent runs what a notice or a denial tells it to. The user runs the first remedy that a refusal offers.
 """
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections.abc import Collection

@@ -3,8 +3,6 @@
 The rates of Git, formatters, scripts and `rm` were counted in published sessions. The others are estimates.
 """
 
-from __future__ import annotations
-
 from tests.simulated_days.day import Day
 from tests.simulated_days.facts import Kind, Part
 from tests.simulated_days.properties import true_writers

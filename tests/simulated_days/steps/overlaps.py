@@ -3,8 +3,6 @@
 The calls overlap, fail halfway, or run in the background, which makes it hard to tell who wrote which line.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import NamedTuple
 

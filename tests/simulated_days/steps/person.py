@@ -1,7 +1,5 @@
 """Steps in which the user works beside their agents: corrects a line, formats on save, or claims a file."""
 
-from __future__ import annotations
-
 from tests.simulated_days import marks
 from tests.simulated_days.day import Day
 from tests.simulated_days.facts import Kind

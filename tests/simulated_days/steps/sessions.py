@@ -1,7 +1,5 @@
 """Agents' turns end, and their sessions end or are killed. A session starts when a step draws a new agent."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path

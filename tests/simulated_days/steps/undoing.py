@@ -1,7 +1,5 @@
 """A step in which the user undoes recent work, with one of the forms of ``undo`` in `_FORMS`."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

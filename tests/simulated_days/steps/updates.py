@@ -1,7 +1,5 @@
 """Steps that bring new commits into a checkout in which an agent is editing."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Serve the page's markup, styles and script modules."""
 
-from __future__ import annotations
-
 import os
 import secrets
 from pathlib import Path

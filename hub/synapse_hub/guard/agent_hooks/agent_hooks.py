@@ -7,8 +7,6 @@ we handle instead of the model.
 If a call cannot be checked, for whatever reason, the module `unchecked` answers it.
 """
 
-from __future__ import annotations
-
 import logging
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Tell whether a user is present who could be asked about an agent's tool call."""
 
-from __future__ import annotations
-
 from synapse_git.agents.agent_names import session_of
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.dialects import DIALECTS

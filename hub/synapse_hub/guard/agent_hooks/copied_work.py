@@ -4,8 +4,6 @@ The coding agent Grok Build creates a worktree for a subagent, and copies the un
 gives each copied file the same writers as its original.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from synapse_git.agents.agent_names import session_of

@@ -5,8 +5,6 @@ we install them again. If an agent's command is about to make such a change, we 
 active during that command.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import re

@@ -3,8 +3,6 @@
 This happens only if the user has run `synapse-git setup`. Start at `FirstVisits.protect`.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import re

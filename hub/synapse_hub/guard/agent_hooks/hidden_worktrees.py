@@ -6,8 +6,6 @@ that has appeared since the call, and that belongs to no other subagent. If ther
 its directory.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import threading

@@ -5,8 +5,6 @@ would fail. No hook runs after such a failure, so we could not explain the cause
 beforehand instead.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

@@ -4,8 +4,6 @@ Normally one hook reports the start of a call, and another reports its end. The 
 if the user declines or interrupts the call. Such a call is "abandoned": we close it without that hook.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Collection, Iterable, Iterator

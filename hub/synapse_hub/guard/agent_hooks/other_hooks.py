@@ -4,8 +4,6 @@ Say the user has configured a hook that runs a formatter. No event tells us abou
 in the agent's settings, and `watch` finds out from the process table how long they run.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import re

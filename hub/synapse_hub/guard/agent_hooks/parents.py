@@ -11,8 +11,6 @@ Two kinds of session have a parent:
 A "turn" is an agent's work on one prompt. With ``joins_turn``, a session's changes count as part of its parent's turn.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 from hashlib import sha256

@@ -4,8 +4,6 @@ A hook reports the question, but no hook reports the answer. So we treat a quest
 asked it becomes active again.
 """
 
-from __future__ import annotations
-
 import os
 import time
 

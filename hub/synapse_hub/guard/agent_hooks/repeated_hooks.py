@@ -4,8 +4,6 @@ Some agent programs run both their own hooks and the hooks that were installed f
 arrives twice. A "harness" is an agent program, such as Claude Code.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections import deque

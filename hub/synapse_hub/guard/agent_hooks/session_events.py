@@ -7,8 +7,6 @@ waits for. That agent is its "starter". A "worker" is a session under `synapse-g
 ends, its uncommitted lines pass to its parent (see `parents`).
 """
 
-from __future__ import annotations
-
 import re
 import threading
 from contextlib import suppress

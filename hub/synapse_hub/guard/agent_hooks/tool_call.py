@@ -10,8 +10,6 @@ parallel calls that have the same input and no id. A call's "stakes" are the ite
 approval.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 import time

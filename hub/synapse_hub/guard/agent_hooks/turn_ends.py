@@ -7,8 +7,6 @@ A "teammate" is a subagent that stays after its turn, and waits for messages. Th
 "lead". An agent is a subagent if ``agent != session_of(agent)``.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import threading

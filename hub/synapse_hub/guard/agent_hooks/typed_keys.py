@@ -5,8 +5,6 @@ decides, and changes no file: the hook's own process runs the command (see `prom
 the user a hint about `undo`, the "lesson". A "turn" is an agent's work on one prompt.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from contextlib import closing, suppress

@@ -8,8 +8,6 @@ A call "is an offer" if it was refused once, and the agent has not repeated it t
 are the items for which it needs approval.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Sequence

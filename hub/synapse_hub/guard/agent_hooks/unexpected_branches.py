@@ -4,8 +4,6 @@ Somebody may have switched the branch, or removed the agent's worktree, since th
 would reach the agent only after the call has run. So we refuse the call instead, and let its repeat through.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from synapse_git.base import texts

@@ -10,8 +10,6 @@ through `queued_wait`, which then sends the agent a message.
 The number of waits for each prompt of the user is limited, so that two agents cannot keep waking each other all night.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import subprocess

@@ -1,7 +1,5 @@
 """The context of one run of an agent's hook: its event, and what is looked up once and then passed around."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

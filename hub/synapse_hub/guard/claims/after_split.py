@@ -1,7 +1,5 @@
 """Update claims and notify an agent after `synapse-git split` has moved its changes to another worktree."""
 
-from __future__ import annotations
-
 from synapse_git.changes.undo.request import UndoRequest, UndoResult
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.claims.after_undo import AfterUndo

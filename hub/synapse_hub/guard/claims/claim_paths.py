@@ -3,8 +3,6 @@
 A program that claims a link or ``src/*.py`` over HTTP would otherwise get a claim that stops no commit.
 """
 
-from __future__ import annotations
-
 import os
 
 from synapse_git.base import layout, os_paths, repo_paths

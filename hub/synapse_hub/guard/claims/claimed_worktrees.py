@@ -1,7 +1,5 @@
 """Poll every worktree that has a claim, to detect that its ``HEAD`` has moved or that it has been removed."""
 
-from __future__ import annotations
-
 import os
 import time
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """End the claim that an agent's edit took on a file, once the user has discarded that edit."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 

@@ -5,8 +5,6 @@ files that the user has claimed, once the user approves. A command under `synaps
 run has claimed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import Enum, auto
 

@@ -1,7 +1,5 @@
 """Record in the hub's journal what the guard has refused, and what the user has approved or overridden."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any

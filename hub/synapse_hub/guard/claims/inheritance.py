@@ -4,8 +4,6 @@ Say an agent claims a file with ``--until-merged``, opens a pull request, and qu
 branch answers the review. It gets the claim as soon as it needs it, so that others stay out of the file throughout.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from synapse_git.agents.agent_names import session_of

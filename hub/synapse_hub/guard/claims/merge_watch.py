@@ -5,8 +5,6 @@ every explicit claim in a team. `work_tracking` and `work_reports` read Git. Thi
 a claimed file or the claim has changed. It never fetches. Start reading at `MergeWatch.poll`.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import threading

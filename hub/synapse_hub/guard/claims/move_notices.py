@@ -1,7 +1,5 @@
 """Notify agents when a move of ``HEAD`` has committed their changes, or has changed their claimed files."""
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
 from collections.abc import Collection, Sequence

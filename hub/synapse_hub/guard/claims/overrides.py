@@ -1,7 +1,5 @@
 """Read ``SYNAPSE_OVERRIDE``, with which whoever runs Git can override a refusal. Its value is logged as the reason."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 VARIABLE = "SYNAPSE_OVERRIDE"

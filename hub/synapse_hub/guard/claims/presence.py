@@ -1,7 +1,5 @@
 """Tell the hub where a checkout is, who works there, and which edits were made or withdrawn."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Collection

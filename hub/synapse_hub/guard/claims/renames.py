@@ -3,8 +3,6 @@
 The claim gets the new name and keeps the old one, which other branches still have. Git decides what is a rename.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress

@@ -4,8 +4,6 @@ A "claim" reserves paths for one agent, and the "hub" is the background server t
 check of paths against the claims; see `service.verdicts.Trial`.
 """
 
-from __future__ import annotations
-
 from synapse_git.base import texts
 from synapse_hub.core.name_ownership import name_owned_refusal
 from synapse_hub.core.refusals import Rejected

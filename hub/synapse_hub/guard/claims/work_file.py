@@ -1,7 +1,5 @@
 """Store the `Work` of this machine's claims, so that it outlasts the hub."""
 
-from __future__ import annotations
-
 import threading
 from contextlib import suppress
 

@@ -3,8 +3,6 @@
 `work_tracking` explains "work" and "base". Functions may raise `CheckoutError`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from synapse_git.base.repo_paths import from_wire, to_wire

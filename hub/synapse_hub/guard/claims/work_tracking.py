@@ -8,8 +8,6 @@ last had unmerged work. A merge is proved by `merged_branches`, as for `tidy`. P
 may raise `CheckoutError`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from functools import cache, partial
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 Each of `PROGRAMS` has a module of the same name here, which defines ``DIALECT``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from importlib import import_module
 from typing import Any

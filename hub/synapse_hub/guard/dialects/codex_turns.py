@@ -4,8 +4,6 @@ Codex's hooks do not say who started a turn. And when Codex works towards a goal
 at all. If the transcript is missing or has an unknown format, the origin is unknown and the prompt is empty.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator

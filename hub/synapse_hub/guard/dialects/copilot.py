@@ -4,8 +4,6 @@ This covers both the Copilot CLI and VS Code's built-in agent. With a GPT model,
 patches. The base class `Dialect` explains the class attributes.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any, ClassVar

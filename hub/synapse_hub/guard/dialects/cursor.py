@@ -4,8 +4,6 @@ Each Cursor conversation counts as one session. Its workspace may have several r
 `Dialect` explains the class attributes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, ClassVar
 

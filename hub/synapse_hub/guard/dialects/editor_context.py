@@ -1,7 +1,5 @@
 """Separate the user's words from what an editor or an app adds to a prompt, such as the open file or web page."""
 
-from __future__ import annotations
-
 import re
 
 # Matches blocks such as `<ide_selection>…</ide_selection>` at the start of a line.

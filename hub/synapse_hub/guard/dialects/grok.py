@@ -4,8 +4,6 @@ Grok Build also runs hooks that were installed for Claude Code or Cursor. From a
 Code's format. The base class `agent_event.Dialect` explains the class attributes.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

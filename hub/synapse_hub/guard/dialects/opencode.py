@@ -4,8 +4,6 @@ The events come from our OpenCode plugin, which queries the hub just as other ag
 ``reason``, the plugin throws an error to block the tool. The base class `Dialect` explains the class attributes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, ClassVar
 

@@ -7,8 +7,6 @@ program translates that program's name for the sender into an `Origin`.
 A prompt of unknown origin may be the user's. It closes an open request for approval, but cannot grant the approval.
 """
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from typing import NamedTuple
 

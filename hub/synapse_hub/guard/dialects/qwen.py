@@ -4,8 +4,6 @@ Qwen Code uses the same events and answers as Claude Code, but has different too
 explains the class attributes.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any, ClassVar

@@ -4,8 +4,6 @@ The remedies, which say what the agent can do next, take priority over the reaso
 that no suggested command is cut off.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from synapse_hub.guard.denial import Explanation

@@ -7,8 +7,6 @@ the same inspection.
 An author can override the check by giving a reason in an environment variable (`overrides.VARIABLE`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

@@ -4,8 +4,6 @@ These are the user's corrections of lines that an agent wrote, and "doubtful" ch
 agent may have made. The lines may contain secrets, so the text gives only file names and line numbers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from synapse_git.base import repo_paths, texts

@@ -4,8 +4,6 @@ Such an agent does not report its edits. But ``synapse-git session run`` records
 starts the agent, and this check compares the commit with that record.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from contextlib import closing

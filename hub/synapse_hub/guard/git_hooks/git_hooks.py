@@ -3,8 +3,6 @@
 Start at `GitHooks.answer`. A check refuses by raising `Denied`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 

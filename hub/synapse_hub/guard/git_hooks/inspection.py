@@ -1,7 +1,5 @@
 """Define the input and the result of checking a commit, merge, push or branch move (see `change_checks`)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from typing import NamedTuple
 

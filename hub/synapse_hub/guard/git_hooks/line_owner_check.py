@@ -14,8 +14,6 @@ command makes "joint" commits, which also commit the work of other agents at the
 author's "partners".
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

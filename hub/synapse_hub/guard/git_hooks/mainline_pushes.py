@@ -1,7 +1,5 @@
 """Find what a push changes on the long-lived branches ("mainlines") of the team's remote. Start at `updates`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -7,8 +7,6 @@ Git runs the ``prepare-commit-msg`` hook even for ``--no-verify`` and ``rebase -
 checked too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts

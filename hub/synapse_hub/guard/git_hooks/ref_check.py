@@ -1,7 +1,5 @@
 """Check an update of refs, such as a fast-forward or a forced move of a branch."""
 
-from __future__ import annotations
-
 import os
 
 from synapse_git.repo import checkout, git, guard_settings

@@ -3,8 +3,6 @@
 This takes several Git commands, so it is done only for a change that is being refused.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from synapse_git.repo import git

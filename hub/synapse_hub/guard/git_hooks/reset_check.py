@@ -4,8 +4,6 @@ For example, ``git reset --soft main`` moves HEAD but not the index. If main has
 them.
 """
 
-from __future__ import annotations
-
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.reset_reverts import ResetReverts, Reverted
 from synapse_hub.guard.claims import proposed_change

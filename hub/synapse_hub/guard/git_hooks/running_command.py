@@ -1,7 +1,5 @@
 """Read the Git command that has started a hook."""
 
-from __future__ import annotations
-
 from synapse_git.agents import running_calls
 from synapse_git.base import processes
 from synapse_hub.guard.transport.hook_call import HookCall

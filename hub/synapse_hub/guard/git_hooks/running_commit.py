@@ -3,8 +3,6 @@
 If the commit is refused, the message suggests a command with the same options.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection
 

@@ -3,8 +3,6 @@
 A copy also occurs in a "source": a prompt, a line of the user's, or a file that is ignored or named like a secret.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from functools import cached_property
 

@@ -3,8 +3,6 @@
 Most of the check is skipped if the user commits while nobody else holds a claim.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ A commit that is made from a separate index file moves HEAD, but leaves the chec
 ordinary commit would then undo it. This check applies to the user as well as to agents.
 """
 
-from __future__ import annotations
-
 import os
 
 from synapse_git.repo.checkout import Checkout

@@ -1,7 +1,5 @@
 """Keep an agent from accidentally committing a linked worktree, or a symlink that stands in for ignored files."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from synapse_hub.guard.claims.proposed_change import Action, ProposedChange

@@ -3,8 +3,6 @@
 An agent automatically claims each file that it edits. When its lines go to somebody else, that claim should move too.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 

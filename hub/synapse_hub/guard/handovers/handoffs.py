@@ -7,8 +7,6 @@ changes. Start at `Handoffs.follow`.
 A task is a claim on files. An "automatic" claim is one that an agent got by editing a file.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 from collections.abc import Callable, Iterable, Sequence

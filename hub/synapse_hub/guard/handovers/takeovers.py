@@ -4,8 +4,6 @@ The agent (the "successor") gets the stopped session's uncommitted lines, its cl
 that it had not finished. Throughout this file, ``name`` is the stopped session, or "predecessor".
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ and no file. The user may reassign any lines. An agent needs the user's approval
 allows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from synapse_git.agents.agent_names import session_of

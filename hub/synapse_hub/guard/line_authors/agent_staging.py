@@ -5,8 +5,6 @@ the agent staged them with ``git add -A``, it probably does not. `AgentStaging.i
 In names, "person" means the user.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 import msgspec

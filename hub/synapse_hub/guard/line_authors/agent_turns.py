@@ -5,8 +5,6 @@ agent's hooks lead to calls of `AgentTurns.prompted`, `calls_tool` and `answered
 prompts, so the start of a turn sometimes has to be inferred.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import time

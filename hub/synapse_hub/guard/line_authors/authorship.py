@@ -4,8 +4,6 @@ Git's author field does not say, because agents commit under the user's identity
 so they survive a restart of the hub. In names, "person" means the user.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import time

@@ -1,7 +1,5 @@
 """Read the tips of a repository's branches, and their reflogs. All functions may raise `CheckoutError`."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from functools import lru_cache

@@ -4,8 +4,6 @@ A checkout is "guarded" if synapse-git is installed in it. If a checkout is a su
 around it.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import suppress

@@ -4,8 +4,6 @@ If Ben rebases Ana's commit, the copy has a new id, but its changes are still An
 out from the "moves" of HEAD, which are the entries of its reflog.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Sequence
 from itertools import dropwhile, pairwise

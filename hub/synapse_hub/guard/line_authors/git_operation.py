@@ -4,8 +4,6 @@ If a hook refuses a commit in the middle of a rebase, the message must suggest `
 --continue``. Start at `under_way`.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from typing import NamedTuple

@@ -6,8 +6,6 @@ started. But an agent can set any variable for the commands that it runs. So set
 only if they make the guard stricter.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 

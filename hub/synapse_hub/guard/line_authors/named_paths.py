@@ -1,7 +1,5 @@
 """Turn the absolute paths that a tool call names into the paths that the edit history knows."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Sequence
 

@@ -4,8 +4,6 @@ An agent may "park" the user's lines in Git for a while, as in a temporary commi
 commit, the lines can vanish. This is checked when the agent's turn (its work on one prompt) is over.
 """
 
-from __future__ import annotations
-
 import logging
 
 from synapse_git.base.errors import CheckoutError

@@ -4,8 +4,6 @@ If Ana (the "giver") hands her task to Ben (the "successor"), Ben may treat her 
 `Writer.passed_to`, which the edit history stores with each line. No file changes.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Collection
 

@@ -3,8 +3,6 @@
 A "turn" is the agent's work on one prompt. Functions may raise `CheckoutError`.
 """
 
-from __future__ import annotations
-
 import os
 
 import msgspec

@@ -3,8 +3,6 @@
 The check of a single edit resolves the same directory many times.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager

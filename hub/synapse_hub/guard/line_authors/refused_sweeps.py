@@ -5,8 +5,6 @@ Say an agent runs ``git add -A && git commit``, which also stages files that the
 their earlier index entries, and restores those when the agent moves on without the commit.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections import defaultdict

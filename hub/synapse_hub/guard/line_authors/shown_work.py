@@ -4,8 +4,6 @@ If an agent wants to discard or change another's work, the user is asked. The re
 the approval does not cover changes made later. The "holder" is the agent or user whose work it is.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 
 from synapse_git.agents import shown_files

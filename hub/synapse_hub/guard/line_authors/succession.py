@@ -5,8 +5,6 @@ new session id, although the user is still talking to the same agent. So the new
 a finished subagent goes to its session.
 """
 
-from __future__ import annotations
-
 import logging
 import time
 from collections.abc import Collection

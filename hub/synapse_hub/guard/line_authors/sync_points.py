@@ -4,8 +4,6 @@ The history attributes a change to the tool call that was running when the chang
 be recorded first, or they would be taken for the call's.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Collection, Sequence

@@ -4,8 +4,6 @@ The program lists its scheduled prompts when the agent stops. A later prompt wit
 the schedule. This module also records names for a prompt's origin that we do not know.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from hashlib import sha256
 

@@ -9,8 +9,6 @@ A "tick" is a turn that a timer started. It is recorded only after a write, even
 If a history fails, it is skipped, because that must not prevent the check of a tool call.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import threading

@@ -4,8 +4,6 @@ The answers come from the edit history, which records who wrote each uncommitted
 the history record its pending changes.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import time

@@ -1,7 +1,5 @@
 """Decide whether the user had approved a change that the edit history has recorded."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 
 from synapse_git.agents import consent

@@ -1,7 +1,5 @@
 """Queue messages about lost uncommitted changes for the agents concerned. `loss_wording` produces their text."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from synapse_git.history.recovery.losses import Loss

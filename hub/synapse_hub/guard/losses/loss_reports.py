@@ -8,8 +8,6 @@ Start at `LossReports.report`. In names, "person" means the user. Marking an ent
 as a removal, but says that nobody needs to be notified.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import threading

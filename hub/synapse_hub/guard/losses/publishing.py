@@ -4,8 +4,6 @@
 somebody else has claimed. The "holder" is the agent or user who has the claim.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field

@@ -5,8 +5,6 @@ The typical accident is a save from a stale editor buffer, and such a buffer alm
 guess, so ``synapse-git recover`` lists a rejected file too.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 

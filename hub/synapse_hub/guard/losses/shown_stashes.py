@@ -4,8 +4,6 @@ The request for approval lists either file names or the ids of stash entries. If
 counts as approved.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -5,8 +5,6 @@ that still shows the older content removes those lines on its next save. This fi
 reverts in ``synapse-git status``.
 """
 
-from __future__ import annotations
-
 import os
 
 from msgspec.structs import replace

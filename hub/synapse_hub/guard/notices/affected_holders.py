@@ -5,8 +5,6 @@ do only part of that. So `AffectedHolders.expect` notes the state before the cal
 it with the state afterwards.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import suppress

@@ -4,8 +4,6 @@ This covers the files that others have claimed, what to know about a worktree, a
 Most notices are stored with a key, so that the agent gets each only once.
 """
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence

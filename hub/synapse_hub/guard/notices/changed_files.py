@@ -5,8 +5,6 @@ The caller filters new entries of the edit history with `ChangedFiles.relevant_e
 finishes its work on a prompt, or after `NOTICE_COALESCE_SECONDS`.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Iterator, Sequence
 

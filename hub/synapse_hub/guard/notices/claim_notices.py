@@ -4,8 +4,6 @@ For example, the hub queues a notice when somebody edits a file that the agent h
 hook runs, the edit may have been undone, or another notice may have reported it already.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from synapse_git.base.claim_kinds import ClaimKind

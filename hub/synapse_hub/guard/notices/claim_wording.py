@@ -1,7 +1,5 @@
 """Describe other people's claims to an agent that has not been refused, and tell it how to wait for them."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 

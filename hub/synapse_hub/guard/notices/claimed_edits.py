@@ -4,8 +4,6 @@ An edit tool's call is refused before it runs. What a script writes is known onl
 instead, with a command that takes the change back. Start at `tell`.
 """
 
-from __future__ import annotations
-
 import math
 import os
 from collections import defaultdict

@@ -4,8 +4,6 @@ Each loss is reported once: to the agent whose tool call dropped the commits, to
 user through the hub's log.
 """
 
-from __future__ import annotations
-
 import os
 
 from synapse_git.base import repo_paths, texts

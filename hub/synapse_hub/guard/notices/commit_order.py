@@ -5,8 +5,6 @@ keeps a `CommitRequest` for him meanwhile. Ana is told that Ben is waiting. If B
 told later what became of his request.
 """
 
-from __future__ import annotations
-
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.uncommitted.checkout_work import Work, written_by

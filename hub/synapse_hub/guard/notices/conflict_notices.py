@@ -9,8 +9,6 @@ ended is never reported. Each reported item has a key that is stored for the age
 repeats.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Iterable, Sequence
 

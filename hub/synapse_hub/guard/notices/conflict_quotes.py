@@ -1,7 +1,5 @@
 """Quote the other branch's lines in a conflict warning, so that the agent needs no tool call to see them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import closing, suppress
 

@@ -5,8 +5,6 @@ An edit tool quotes the text that it wants to replace. If somebody else has just
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Sequence
 from typing import NamedTuple

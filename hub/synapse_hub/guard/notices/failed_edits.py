@@ -4,8 +4,6 @@ The agent can then retry without reading the file again. `explain_edit` handles 
 handles shell commands such as ``sed -i``. Functions may raise `CheckoutError`.
 """
 
-from __future__ import annotations
-
 import os
 import time
 import zlib

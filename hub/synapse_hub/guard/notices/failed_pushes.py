@@ -4,8 +4,6 @@ The project's pre-push hook may have failed on somebody else's uncommitted chang
 Or the worktree may be behind the remote, and the notice says how to update it.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from synapse_git.agents import rights

@@ -5,8 +5,6 @@ The introduction gives the agent's name and the commands that it needs for the u
 and it repeats nothing from the first part.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from functools import partial
 

@@ -3,8 +3,6 @@
 The history also copies ignored files, and copying a build's output delays the agent that ran the build.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections import Counter

@@ -6,8 +6,6 @@ being renamed. A "rewrite" changes what the line says. Lines that were simply re
 Start at `LineNotices.after_call`. In this file, ``agent`` made the call, and ``owner`` wrote the lines that it changed.
 """
 
-from __future__ import annotations
-
 import os
 import zlib
 from collections import defaultdict

@@ -5,8 +5,6 @@ The text is produced when the notice is delivered, and names only the files whos
 are for their owner.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress

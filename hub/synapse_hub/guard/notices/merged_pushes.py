@@ -3,8 +3,6 @@
 Git accepts such a push, and the agent reports success, but its commits reach no open pull request.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from synapse_git.base import deadlines, repo_paths

@@ -5,8 +5,6 @@ The checks before a call cannot foresee everything: a script, for example, may r
 is reported only if its changes survive nowhere else.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 import os

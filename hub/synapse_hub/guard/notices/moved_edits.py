@@ -7,8 +7,6 @@ here is the agent, or the user, to whom the edits belong.
 Functions may raise `CheckoutError`.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from contextlib import suppress

@@ -4,8 +4,6 @@ Agents that share a checkout commit on the same branch. So when Ana pushes, she 
 know what they are for. A "request" is the text of the prompt that an agent is working on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from synapse_git.agents import agent_names, agent_tasks

@@ -4,8 +4,6 @@ Each agent has a `Bookmark` for each checkout. It records how far the agent has 
 it already knows about. Start at `Neighbours.news`.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple

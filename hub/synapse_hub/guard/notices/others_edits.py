@@ -3,8 +3,6 @@
 The changes come from the edit history. If the file was deleted, this also finds the files to which its code moved.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from functools import cached_property

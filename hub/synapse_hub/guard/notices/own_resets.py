@@ -7,8 +7,6 @@ how to recover the work.
 A "turn" is the agent's work on one prompt. The caller asks `may_reset` first, and then `notices`.
 """
 
-from __future__ import annotations
-
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.recovery.losses import Loss

@@ -4,8 +4,6 @@ The check before a pull knows the remote's commits only as of the last fetch. Th
 change a claimed file or collide with uncommitted edits.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 

@@ -3,8 +3,6 @@
 The edits are either still in the stash, or have come back with a conflict when the entry was popped.
 """
 
-from __future__ import annotations
-
 from synapse_git.history.storage import versions
 from synapse_git.history.storage.store import Store
 from synapse_git.views import stashed_work

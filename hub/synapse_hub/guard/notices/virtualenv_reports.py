@@ -1,7 +1,5 @@
 """Report that an install in a worktree has made the main checkout's virtualenv import that worktree's code."""
 
-from __future__ import annotations
-
 from synapse_git.agents.agent_names import session_of
 from synapse_git.isolation.environment import leads_back
 from synapse_git.repo.checkout import Checkout

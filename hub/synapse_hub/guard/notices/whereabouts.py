@@ -8,8 +8,6 @@ The known branch is kept with the agent's notices. A closed session loses its ag
 may be resumed later. So the edit history also stores the branch, under the session's id.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -4,8 +4,6 @@ A notice can wait for a long time, and be out of date by then. For example, the 
 reports. So a notice is first checked against the current state, and only what is still true is worded.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from typing import assert_never

@@ -5,8 +5,6 @@ can delay the user's, so the mix-up is detected only afterwards. It is missed if
 quickly that the file watcher has not recorded that stash.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from contextlib import suppress

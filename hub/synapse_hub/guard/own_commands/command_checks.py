@@ -4,8 +4,6 @@ The command is already running, so the user cannot be prompted. If it needs the 
 question is stored. The user is then asked when the agent repeats the call.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Literal

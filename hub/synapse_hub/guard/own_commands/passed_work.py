@@ -7,8 +7,6 @@ changes is therefore not enough, even for Ana herself.
 Nothing here contacts another hub, so this code may run while the checkout is locked.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 

@@ -8,8 +8,6 @@ The queue only saves work. It refuses nothing, takes no part in deadlock detecti
 that a call has finished with its place. Instead, each poll checks the places ahead of the polling call.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from dataclasses import dataclass

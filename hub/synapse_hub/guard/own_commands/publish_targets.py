@@ -4,8 +4,6 @@ Such calls wait for each other in `publish_queue`. Two forms are recognised: a `
 followed by a push to that branch; and tests run by `synapse-git alone`, followed by `synapse-git commit --if-tested`.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator
 from itertools import dropwhile

@@ -4,8 +4,6 @@ The user cannot be prompted at that point. A command that needs approval is refu
 the agent repeats the call. Start at `enforce`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import partial
 

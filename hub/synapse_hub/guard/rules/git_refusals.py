@@ -5,8 +5,6 @@ nothing, so the user need not be asked about it. A "step" is one command of a co
 changed file that makes Git refuse. Start at `correction`.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 

@@ -4,8 +4,6 @@ That setting decides which Git hooks run. After the change, the guard's hooks mu
 should. A checkout that is added to ``with_new_hooks_path`` gets the guard's hooks reinstalled by `DisplacedHooks`.
 """
 
-from __future__ import annotations
-
 import filecmp
 import os
 from collections.abc import Iterator

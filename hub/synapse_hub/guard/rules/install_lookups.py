@@ -1,7 +1,5 @@
 """Ask the user before an agent's ``synapse-git install`` lets the hub run a repository's Git filters."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 

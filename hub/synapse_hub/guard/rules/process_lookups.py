@@ -3,8 +3,6 @@
 A process may belong to the calling agent or to another live agent, or it may be the hub itself.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import suppress

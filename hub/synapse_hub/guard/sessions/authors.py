@@ -1,7 +1,5 @@
 """Identify who is making a change: an agent or a human, and under which name."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from typing import NamedTuple

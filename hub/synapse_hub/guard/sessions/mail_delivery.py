@@ -4,8 +4,6 @@ An answer has limited room. `fitting` chooses the messages that fit, and marks t
 reached the hook. Parameters named ``told`` are the record of what each agent has already been shown.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from typing import NamedTuple

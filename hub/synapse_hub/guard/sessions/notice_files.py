@@ -6,8 +6,6 @@ A notice is a text that the guard adds to the answer to an agent's hook. Each ag
 An error here never makes a hook fail. The hub then keeps that agent's notices in memory only.
 """
 
-from __future__ import annotations
-
 import hashlib
 import logging
 import os

@@ -12,8 +12,6 @@ A hook may die before it reads its answer. So a notice only leaves the queue, an
 hook's `Receipt` confirms the delivery. In names, "person" means the user.
 """
 
-from __future__ import annotations
-
 import copy
 import logging
 import threading

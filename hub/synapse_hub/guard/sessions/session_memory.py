@@ -4,8 +4,6 @@ This is stored on disk, so that it survives a restart of the hub. Only the hub r
 need about a session is in its `Actor` record instead.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Iterator, Mapping

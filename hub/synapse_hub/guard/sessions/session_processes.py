@@ -4,8 +4,6 @@ Such a session ends when its last process does. It counts as working while any o
 means that the process is handling a prompt. `Sessions.turn` is unrelated: it is the registry's lock.
 """
 
-from __future__ import annotations
-
 from synapse_hub.guard.sessions.registry import Sessions
 
 

@@ -4,8 +4,6 @@ A takeover gives the agent the other session's uncommitted work, claims and prom
 approval, which names in the code call a "yes".
 """
 
-from __future__ import annotations
-
 import time
 
 from synapse_git.agents import agent_tasks, pending_calls

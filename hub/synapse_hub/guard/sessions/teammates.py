@@ -4,8 +4,6 @@ An agent program may let one session, the "lead", direct other agents, its "team
 separate process report it as an independent session. `as_subagent` rewrites those events.
 """
 
-from __future__ import annotations
-
 from synapse_git.agents import agent_names
 from synapse_git.agents.actor import OVER, Actor
 from synapse_git.agents.agent_names import session_of

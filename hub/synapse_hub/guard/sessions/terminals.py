@@ -1,7 +1,5 @@
 """Work out whether an agent program is used by a human in a terminal, or is driven by a script or an editor."""
 
-from __future__ import annotations
-
 from synapse_git.base import processes
 from synapse_hub.guard.dialects.agent_event import Dialect
 

@@ -4,8 +4,6 @@ If an answer exceeds 2,500 tokens, Codex cuts out its middle. Codex estimates a 
 characters are 250 tokens in English, and 750 in Japanese.
 """
 
-from __future__ import annotations
-
 MAX_PER_ANSWER = 2500
 _BYTES_PER_TOKEN = 4
 _ELLIPSIS = "…"

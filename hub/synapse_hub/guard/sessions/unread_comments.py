@@ -4,8 +4,6 @@ A working agent gets them in the answer to its next hook. An idle agent may have
 arrives, and then wakes the agent. `begin_wait` and `end_wait` manage that hook.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial

@@ -3,8 +3,6 @@
 Hooks are answered in threads, since they start Git and read disks. The hub's services belong to the event loop.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import Future

@@ -4,8 +4,6 @@ A hook that gets no answer through its pipe sends the same request again through
 such as taking claims and sending one-time notices, so the retry must get the result of the first check.
 """
 
-from __future__ import annotations
-
 import hashlib
 import time
 from collections.abc import Callable

@@ -5,8 +5,6 @@ the agent would never see them. So code registers such updates with `current().o
 delivery.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import threading

@@ -4,8 +4,6 @@
 repository's cached "backlog": the items that are read from disk.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

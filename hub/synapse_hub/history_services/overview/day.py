@@ -3,8 +3,6 @@
 The timeline shows who held which claims, who is waiting after a refusal, and a feed of notable events (`News`).
 """
 
-from __future__ import annotations
-
 from collections import deque
 from contextlib import closing
 

@@ -4,8 +4,6 @@ These are the agents' tasks and questions, and each checkout's branch, uncommitt
 reading at `DetailReader.read`.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Callable, Iterable, Mapping, Sequence

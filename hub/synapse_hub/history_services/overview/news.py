@@ -1,7 +1,5 @@
 """Describe events from the hub's journal in words, for the overview's feed. Each entry of the feed is a `News`."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 

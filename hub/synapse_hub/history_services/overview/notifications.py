@@ -4,8 +4,6 @@
 new "items". An item is an entry in the list of things that need the user, such as a question or a merge conflict.
 """
 
-from __future__ import annotations
-
 import asyncio
 import html
 import os

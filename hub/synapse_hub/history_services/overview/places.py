@@ -5,8 +5,6 @@ belong to no single worktree. A row's key is a `TreeKey`: ``("", worktree id)`` 
 namespace, "")`` for shared claims.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections import defaultdict

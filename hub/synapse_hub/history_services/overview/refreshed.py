@@ -3,8 +3,6 @@
 Each value is refreshed in its own thread, so a disk that hangs does not hold up the other values.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future, wait

@@ -4,8 +4,6 @@ With ``core.ignorecase``, the hub stores paths "folded" to lower case. The user 
 so the real spelling is looked up in the checkout.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Mapping

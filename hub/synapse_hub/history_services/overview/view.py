@@ -4,8 +4,6 @@ Nothing is gathered until a client asks. `Overview.snapshot` answers once, and `
 date.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

@@ -4,8 +4,6 @@ An agent is blocked while it waits for another agent's claim. After a refused cl
 for a few minutes, or until it does something else.
 """
 
-from __future__ import annotations
-
 import time
 
 from synapse_git.protocol.worktrees import RunningWait

@@ -1,7 +1,5 @@
 """Handle the web page's Redo button, which brings back the changes that an undo removed."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 

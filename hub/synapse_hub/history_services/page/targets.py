@@ -3,8 +3,6 @@
 The files may have changed since the page showed them. In that case the click is rejected as `Stale`.
 """
 
-from __future__ import annotations
-
 import glob
 import os
 from typing import NamedTuple

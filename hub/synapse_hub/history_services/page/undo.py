@@ -7,8 +7,6 @@ A "plan" is the result of a dry run. A "turn" is an agent's work on one prompt. 
 undo that cannot run as requested.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from contextlib import closing

@@ -4,8 +4,6 @@ The reasons and questions are the same as those of ``synapse-git undo``. A "turn
 lines "at stake" are those that depend on the changes to be undone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from synapse_git.base import path_lists, repo_paths, row_lists, texts

@@ -4,8 +4,6 @@ In a team, one hub (the owner) grants the claims, and a claim can apply to all w
 in which worktree each path was claimed, and which releases and handoffs the owner has not confirmed yet.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 
 import msgspec

@@ -4,8 +4,6 @@ The functions work on a team's owner, on a member, and without a team. Call them
 `send_report` and `end_as_merged` return '' on success, and otherwise the reason of the refusal, such as STALE_EPOCH.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection
 

@@ -4,8 +4,6 @@ Git does not say whose work a merged or squashed change is. So the changed files
 which lists them as the holder's pushed branch has them. Call `owner_sync.catch_up` before you list the claims.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from synapse_git.base.claim_kinds import ClaimKind

@@ -1,7 +1,5 @@
 """List the claims of other machines that a team's member has heard of, so that it can show what the owner shows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from synapse_hub.core.claim import Claim

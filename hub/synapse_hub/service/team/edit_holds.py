@@ -7,8 +7,6 @@ Claims end up in the wrong place in two ways. Either the setting has changed, or
 the owner was unreachable.
 """
 
-from __future__ import annotations
-
 import os
 
 import msgspec

@@ -10,8 +10,6 @@ command was run.
 Spec: INV-ME-2
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from synapse_git.base.repo_paths import ROOT

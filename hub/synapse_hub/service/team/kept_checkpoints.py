@@ -6,8 +6,6 @@ and finds no checkpoint there, it starts over. The checkpoint of a live claim mo
 Spec: INV-CR-3
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection
 from typing import Any

@@ -9,8 +9,6 @@ while, so a claim that seems to have expired stays in the file until the owner r
 Spec: INV-MH-5
 """
 
-from __future__ import annotations
-
 import math
 
 import msgspec

@@ -10,8 +10,6 @@ Note that `Claim.owner` is not a hub, but the agent that holds the claim.
 Nothing is granted here. Spec: INV-MH-2
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

@@ -5,8 +5,6 @@ may be granted by another hub, its "owner". A "tree" is where a claim counts: a 
 or `NAMES_TREE` for named locks.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Bring a member's cache of the team's claims up to date, for a check that must not miss a claim just granted."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

@@ -9,8 +9,6 @@ A "tree" is where a claim counts: in one worktree, in a whole project, or among 
 Spec: INV-MH-2
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from contextlib import suppress

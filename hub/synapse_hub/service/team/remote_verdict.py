@@ -5,8 +5,6 @@ claim that exists only on this machine. A holder is "outranked" if its claims do
 example, a user outranks their own agents.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 

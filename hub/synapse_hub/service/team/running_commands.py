@@ -6,8 +6,6 @@ So the hub itself claims the same paths in the checkout's next project, until th
 Spec: INV-ME-2
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

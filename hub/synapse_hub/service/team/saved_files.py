@@ -3,8 +3,6 @@
 The team's owner has the claims themselves, so a file that cannot be read or written never stops the hub.
 """
 
-from __future__ import annotations
-
 import logging
 
 import msgspec

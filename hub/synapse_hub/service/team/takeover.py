@@ -6,8 +6,6 @@ cached lease from that owner. This hub then continues with the claims that the o
 Spec: INV-MH-1
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from synapse_git.base import texts

@@ -3,8 +3,6 @@
 `team_admission` is the owner's side. The functions raise `Rejected`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 from urllib.parse import urlencode

@@ -4,8 +4,6 @@ A team is a set of machines that share the claims of one project (namespace). It
 The settings are in hub.toml, and the journal also records which namespaces are teams (`governed`).
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from typing import Any

@@ -5,8 +5,6 @@ claims. A `Follower` reads a peer's stream of events, its "feed". The teams are 
 durable log (the "journal") records them too.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ Each public function takes the program's arguments and working directory. An arg
 value cannot be known before the command runs.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator, Sequence
 from fnmatch import fnmatchcase

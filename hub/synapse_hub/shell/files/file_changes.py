@@ -5,8 +5,6 @@ cannot be known before the command runs. `Disk` simulates the file system as the
 it. The string passed to `arguments` lists the options that take a value.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator

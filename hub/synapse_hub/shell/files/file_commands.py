@@ -1,7 +1,5 @@
 """Summarise a whole command line for the edit history: what it may write, and what to call it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -3,8 +3,6 @@
 Such commands write manifests, lock files and ignored files, but no source code.
 """
 
-from __future__ import annotations
-
 from synapse_git.base import package_managers
 from synapse_hub.shell.model.command import ShellCommand
 from synapse_hub.shell.model.options import arguments

@@ -4,8 +4,6 @@ In ``git init tmp && cd tmp && git clean -f``, the ``git clean`` acts on the new
 command in the repository that surrounds ``tmp``.
 """
 
-from __future__ import annotations
-
 import os
 
 from synapse_git.base import files

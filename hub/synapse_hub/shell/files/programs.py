@@ -8,8 +8,6 @@ A "verb" is a subcommand, such as ``status`` in ``git status``. A word is None i
 command runs.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from itertools import pairwise

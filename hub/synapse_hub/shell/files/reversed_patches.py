@@ -4,8 +4,6 @@
 that prints the diff, and `effects` works out what is discarded.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

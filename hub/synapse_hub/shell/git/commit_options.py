@@ -4,8 +4,6 @@ When an agent's commit is refused, the refusal suggests another command. That co
 options, except for the options that choose the files.
 """
 
-from __future__ import annotations
-
 import os
 
 from synapse_git.base.constants import PIPED_MESSAGE

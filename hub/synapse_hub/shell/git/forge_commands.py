@@ -4,8 +4,6 @@ These are the clients of GitHub and GitLab (the "forges"). For example, ``gh pr 
 `forge_step`. A word is None if its value cannot be known before the command runs.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 

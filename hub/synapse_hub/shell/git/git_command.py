@@ -14,8 +14,6 @@ Start at `git_step`. `_VERBS` has a function for each "verb" (Git subcommand). A
 known before the command runs.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@
 arguments. A word is None if its value cannot be known before the command runs, as with a variable from the environment.
 """
 
-from __future__ import annotations
-
 import os
 from collections import deque
 from collections.abc import Collection, Sequence

@@ -7,8 +7,6 @@ Only "items" are compared: values that came from a wildcard or from a command th
 inventions of the parser, such as the file name that it assumes for ``mktemp``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import groupby

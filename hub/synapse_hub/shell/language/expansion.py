@@ -5,8 +5,6 @@ This handles quotes, variables, command substitutions, braces, the tilde, word s
 those. A result is None if it cannot be known before the command runs.
 """
 
-from __future__ import annotations
-
 import glob
 import re
 from bisect import bisect_right

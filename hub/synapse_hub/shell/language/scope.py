@@ -4,8 +4,6 @@ The builtins that change this state, such as ``cd`` and ``shift``, are simulated
 be known before the command line runs.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace

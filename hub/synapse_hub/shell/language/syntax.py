@@ -3,8 +3,6 @@
 `parse` returns the syntax tree. `pipelines` regroups a statement's commands and redirections as the shell would.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from typing import NamedTuple

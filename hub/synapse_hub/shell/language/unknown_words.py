@@ -8,8 +8,6 @@ An assignment may be in a branch that is skipped. So a variable that is assigned
 assignment, as "alternatives".
 """
 
-from __future__ import annotations
-
 import glob
 import re
 from itertools import count, product

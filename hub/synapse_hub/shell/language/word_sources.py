@@ -4,8 +4,6 @@ In ``pid=$(pgrep node); kill $pid``, the value of ``$pid`` may be unknown. Its "
 ``pgrep``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 

@@ -7,8 +7,6 @@ worktrees share, such as branches and the stash. Such effects are checked in the
 `enter` works out where the worktree will be, and `seen_from_original` translates the effects.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import suppress

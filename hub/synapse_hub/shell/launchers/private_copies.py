@@ -4,8 +4,6 @@ The copy does not exist yet when the command is checked. So the command is treat
 that is outside every checkout.
 """
 
-from __future__ import annotations
-
 from synapse_git.base import layout, repo_paths
 from synapse_hub.shell.model.command import ShellCommand
 from synapse_hub.shell.model.disk import Disk

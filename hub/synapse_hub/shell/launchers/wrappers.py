@@ -7,8 +7,6 @@ To check ``sudo env A=1 git reset --hard``, the guard must see the ``git reset``
 Nothing is executed, so some words are unknown. Such a `Word` is None.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections import deque

@@ -3,8 +3,6 @@
 The line is analysed before it runs, so some words and paths are unknown. Start with `ShellCommand`.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from types import MappingProxyType

@@ -4,8 +4,6 @@ In ``mkdir out && cp a.py out``, the directory ``out`` does not exist yet when t
 real file system with what the earlier commands of the line will create.
 """
 
-from __future__ import annotations
-
 import glob
 import os
 import time

@@ -9,8 +9,6 @@ A command is analysed before it runs. So a value is "unknown" if only the runnin
 environment variable. "Advice" is the text of a refusal that suggests another command.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Literal, NamedTuple
 

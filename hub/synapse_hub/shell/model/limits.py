@@ -3,8 +3,6 @@
 A line that exceeds a limit is refused.
 """
 
-from __future__ import annotations
-
 import time
 from enum import Enum
 

@@ -1,7 +1,5 @@
 """Split a program's arguments into options and operands, as ``getopt_long`` does."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

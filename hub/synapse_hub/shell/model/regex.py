@@ -5,8 +5,6 @@ once. It keeps a set of positions in the text as a bit mask, in which bit N stan
 Each part of the expression is compiled to a `_Step`, a function from one such set to the next.
 """
 
-from __future__ import annotations
-
 import re
 import string
 from collections.abc import Callable, Iterator, Sequence

@@ -3,8 +3,6 @@
 The Git command that runs here is fixed: it includes no word from an agent's command line.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ To check ``find . -name '*.py' -delete``, the guard must know which files would 
 line" is the shell command line that the ``find`` is part of.
 """
 
-from __future__ import annotations
-
 import math
 import operator
 import os

@@ -8,8 +8,6 @@ This works only for the subcommands and options in `_LISTINGS`, and only in a ch
 other output is unknown. "The line" is the whole shell command line.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Iterable, Sequence

@@ -3,8 +3,6 @@
 The rest of a shell command line may depend on that output, as with ``$(pwd)``, ``$(mktemp -d)`` or ``echo … | sh``.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable

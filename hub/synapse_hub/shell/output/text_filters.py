@@ -4,8 +4,6 @@ To check ``git branch | grep old | xargs git branch -D``, the guard must know wh
 `output_of`. `_FILTERS` lists the supported programs and options.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from itertools import groupby

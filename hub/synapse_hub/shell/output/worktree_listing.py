@@ -1,7 +1,5 @@
 """Predict the output of ``git worktree list``, including the changes that earlier commands of the same line make."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 

@@ -3,8 +3,6 @@
 To check ``kill $(lsof -ti :3000)``, the guard must know which processes ``lsof`` would list. Start with `rows`.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import os
 import re

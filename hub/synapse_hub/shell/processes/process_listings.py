@@ -5,8 +5,6 @@ To check ``kill $(pgrep node)``, the guard must know the PIDs. The supported pro
 process have real values.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """Find the processes that ``kill``, ``pkill``, ``killall`` and ``fuser`` select. The programs are not run."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

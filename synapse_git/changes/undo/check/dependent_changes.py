@@ -11,8 +11,6 @@ The "draft" is the undo to check. By path, it has the ``steps`` that write the f
 back to a version that it once had, ``draft.earlier`` has the period in which it had that version.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property

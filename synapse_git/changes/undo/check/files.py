@@ -7,8 +7,6 @@ Most checks yield a `KeptChange` that explains the problem. The "hub" is our bac
 Functions may raise `CheckoutError`.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Iterator, Mapping
 

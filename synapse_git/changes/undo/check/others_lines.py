@@ -11,8 +11,6 @@ Both look at the undo's "steps". A step's ``target`` is the version to write, wh
 Lines are compared by `fingerprint`, which ignores layout. A line that is not "significant", such as `}`, is skipped.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from functools import cache

@@ -9,8 +9,6 @@ case, ``choice.turns`` is None. A draft is "narrowed" if the user picked single 
 text file the result keeps. A `Trail` lists the recorded changes of one path, from the first undone change on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 

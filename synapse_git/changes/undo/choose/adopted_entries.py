@@ -7,8 +7,6 @@ The record of an adoption has its time (``at``), the old ``writer`` and the new 
 So whether it covered a file is inferred from the file's "owners" afterwards: the writers of its uncommitted changes.
 """
 
-from __future__ import annotations
-
 from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.history.lines.writers import NOBODY, YOU, Writer, Writers
 from synapse_git.history.storage import activity

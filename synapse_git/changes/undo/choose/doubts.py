@@ -6,8 +6,6 @@ out such a change only with `--with-doubtful`. The change's writer then has `go 
 ``turns`` are the agent's turns to undo, each its work on one prompt. It is None if all of its changes are undone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from synapse_git.changes.uncommitted.checkout_work import Work, matches, names_of

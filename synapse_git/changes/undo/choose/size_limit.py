@@ -6,8 +6,6 @@ and the refusal lists a and b, to be undone one after the other. Start at `obsta
 An undo covers some "turns" (an agent's work on one prompt each), or else all changes of one writer.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping
 

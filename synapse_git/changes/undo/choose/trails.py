@@ -8,8 +8,6 @@ The rest of the undo follows files through renames, and may wrongly pair a delet
 stays at one path and ignores who owns which line, so the checks of an undo can use it to catch such a mistake.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple

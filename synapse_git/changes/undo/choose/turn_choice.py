@@ -14,8 +14,6 @@ treats each turn as a separate writer. For `undo claude-1 3`:
 Start at those two methods of `ChosenTurns`.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Sequence
 from functools import cached_property

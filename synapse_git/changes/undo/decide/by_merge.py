@@ -9,8 +9,6 @@ combines C with A. A `Timeline` has the first version, and each write since with
 whose ``mode`` is 0 stands for a missing file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import groupby
 

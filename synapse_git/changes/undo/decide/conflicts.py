@@ -5,8 +5,6 @@ him. A `FilePart` has the facts about the file: ``others`` are the writers of su
 if the file is deleted. ``choice.turns`` is None if all of Ana's changes are undone, and not those of single prompts.
 """
 
-from __future__ import annotations
-
 from synapse_git.changes.uncommitted.checkout_work import names_of
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.model.parts import CommittedTurns, FilePart

@@ -15,8 +15,6 @@ To undo all of a writer's changes, the owners are read from the edit history. To
 prompt each), they come from a "replay", which applies the file's recorded writes again with each turn as an owner.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import replace

@@ -11,8 +11,6 @@ A `Line` has "owners": the agents or the user who added or removed it. The funct
 changes are undone from a set of owners. A version whose ``mode`` is 0 stands for a missing file.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

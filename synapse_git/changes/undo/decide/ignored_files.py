@@ -9,8 +9,6 @@ The history has an `Entry` for each change, with the file's versions ``before`` 
 of its content in ``blob``. Its ``mode`` is 0 if there was no file.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection
 from dataclasses import replace

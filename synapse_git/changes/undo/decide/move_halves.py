@@ -4,8 +4,6 @@ Moving a block shows as two changes (`Offer`s): one removes the block, and the o
 addition would lose the block. Undoing only the removal would duplicate it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from msgspec.structs import replace

@@ -12,8 +12,6 @@ reasons to refuse the whole undo. Its ``left`` reports the changes that stay wit
 `narrowed`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace

@@ -8,8 +8,6 @@ The result is a `Draft`. Its ``obstacles`` are the reasons to refuse the whole u
 that stay without stopping it. A `TimeSpan` is the period in which a file had the version that it goes back to.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple

@@ -12,8 +12,6 @@ This module decides by who wrote. `added_layout` decides by what was written, an
 editor. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from typing import NamedTuple
 

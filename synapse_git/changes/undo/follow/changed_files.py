@@ -5,8 +5,6 @@ by now, or may be the same file under a new name. `ChangedFiles.files` lists suc
 not need the agent's commit, which an amend, a rebase or a squash may have replaced.
 """
 
-from __future__ import annotations
-
 from functools import cached_property
 
 from synapse_git.base import repo_paths

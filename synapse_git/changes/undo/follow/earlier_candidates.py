@@ -21,8 +21,6 @@ Start at `EarlierCandidates.before_last_writes`. It works on three kinds of valu
 - ``strip`` takes Ben out of a set of writers. So ``strip(writers)`` are the others, and is empty if there is only Ben.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple

@@ -7,8 +7,6 @@ An `Entry` is the history's record of one change. Its ``before`` is the version 
 HEAD's version. Its ``owners`` had uncommitted changes in that version. Functions may raise `CheckoutError`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import NamedTuple

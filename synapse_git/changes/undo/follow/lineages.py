@@ -11,8 +11,6 @@ A change is a `FileStep`, with the file's versions ``before`` and ``after`` it. 
 None if it has none.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Mapping, Sequence
 

@@ -13,8 +13,6 @@ A `Stored` is an entry with its id and path. A `FileStep` has the file's version
 and the entry as ``stored``.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from functools import cached_property, partial

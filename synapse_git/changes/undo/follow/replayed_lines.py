@@ -11,8 +11,6 @@ An earlier undo appears as the writer `UNDO`. ``turns.writers`` are the turns be
 them out of a set of writers. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from itertools import groupby, takewhile

@@ -9,8 +9,6 @@ its history entry as ``stored``. ``turns`` are the turns being undone, each an a
 is a change that brought back a lost or undone version, such as a redo.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace

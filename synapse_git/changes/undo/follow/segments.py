@@ -14,8 +14,6 @@ A change is a `FileStep`, with the file's versions ``before`` and ``after`` it. 
 of entries grow with time, and a segment is known by the id of its first entry.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from itertools import chain, pairwise

@@ -13,8 +13,6 @@ A change is a `FileStep`, with the file's versions ``before`` and ``after`` it. 
 None if it has none. A `KeptChange` tells the user about a change that stays. As an "obstacle", it stops the whole undo.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import dropwhile

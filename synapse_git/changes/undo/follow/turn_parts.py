@@ -4,8 +4,6 @@ A "turn" is an agent's work on one prompt. Say turn 3 has edited a.py, and Ben h
 takes the turn's entries from the edit history, has `Lineages` follow a.py to b.py, and has `TurnFile` describe b.py.
 """
 
-from __future__ import annotations
-
 import os
 
 from synapse_git.changes.plumbing import filters

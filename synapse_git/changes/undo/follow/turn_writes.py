@@ -13,8 +13,6 @@ A change's ``stored`` is its history entry, or None if it only fills a gap betwe
 the file after it, or None if that content was not kept.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import zip_longest
 from typing import NamedTuple

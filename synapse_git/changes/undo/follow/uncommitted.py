@@ -9,8 +9,6 @@ writer that added or removed it. A change is a `FileStep`, with the file's versi
 ``stored`` is its history entry, or None if it has none.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from functools import cached_property

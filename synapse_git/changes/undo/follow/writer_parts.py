@@ -14,8 +14,6 @@ A part's ``paths`` are the file's names before all changes (``base``), after the
 `mv a.py b.py`, they are a.py, a.py and b.py. A name is '' if the file does not exist then.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -12,8 +12,6 @@ entries of one path since HEAD last moved: Ben's (``own``), and everybody else's
 compared as "code": without their layout, and only if they have a letter or digit.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 

@@ -9,8 +9,6 @@ line without ``added_by`` is from before the changes, as from HEAD. The function
 out of a set of owners, and leaves the others. A "block" is a run of consecutive changed lines. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import groupby
 

@@ -4,8 +4,6 @@ The `decide` stage builds a `Draft`, and the `check` stage turns it into the pla
 `mv a.py b.py`, the draft has a step that deletes b.py and a step that writes a.py.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace

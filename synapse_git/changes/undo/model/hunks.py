@@ -11,8 +11,6 @@ A "row" is a line's position in the current file, counted from 0. A `Place` is a
 the rows 2, 3 and 4 with one line. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace

@@ -7,8 +7,6 @@ A `FileStep` is one change, with the file's versions ``before`` and ``after`` it
 edit history has for the change, or None if the history did not record the change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -9,8 +9,6 @@ prompt. The chosen changes are in one of three situations: `WritersChanges`, `Un
 `KeptChange` tells the user about a change that is not undone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass
 from typing import NamedTuple

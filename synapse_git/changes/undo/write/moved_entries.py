@@ -12,8 +12,6 @@ A path's "trail" has its recorded changes that are undone (``own``). It is a "ro
 nobody else has changed the path since. A version whose ``mode`` is 0 stands for a missing file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import cache, cached_property
 

@@ -8,8 +8,6 @@ record of a changed file (its ``state``) has the id of the first content in ``co
 ``stored``. ``stored`` is '' if the two are equal. A ``mode`` of 0 stands for a missing file.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Report what an undo has done to each file, or would do in a dry run. Functions may raise `CheckoutError`."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 

@@ -4,8 +4,6 @@ Say an agent added `.env` to .gitignore, and that change is undone. The file is 
 may hold secrets. Call `at_risk` before the undo writes, and `give_to_person` afterwards.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection
 

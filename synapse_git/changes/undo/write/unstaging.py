@@ -19,8 +19,6 @@ A file's content has two forms: the one on disk, and the one that Git stores. Th
 it turns CRLF into LF under `core.autocrlf`. The index and ``file.content`` have Git's form.
 """
 
-from __future__ import annotations
-
 import stat
 from collections.abc import Collection, Mapping, Sequence
 from typing import Literal

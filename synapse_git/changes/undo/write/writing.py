@@ -7,8 +7,6 @@ Each `FileWrite` has the content to write (``target``, whose ``mode`` is 0 for a
 it comes from. The "owners" of a line are the agents or the user who added or removed it.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from contextlib import suppress

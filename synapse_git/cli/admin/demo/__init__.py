@@ -1,7 +1,5 @@
 """Run a short scripted demonstration of the installed programs in temporary home directories (``demo``)."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 
 import click

@@ -3,8 +3,6 @@
 Nothing in the user's real account is read or written.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Mapping

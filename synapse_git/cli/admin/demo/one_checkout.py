@@ -1,7 +1,5 @@
 """The script of ``demo``: a commit of a claimed file is refused, and then the user undoes an agent's edit."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import ExitStack
 

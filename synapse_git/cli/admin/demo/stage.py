@@ -3,8 +3,6 @@
 The agents are scripted, but call our real hooks as Claude Code would. Start reading at `play`.
 """
 
-from __future__ import annotations
-
 import json
 import multiprocessing
 import subprocess

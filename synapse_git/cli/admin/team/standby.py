@@ -4,8 +4,6 @@ A "hub" is the background server that grants claims, and its "journal" is where 
 journal in PostgreSQL. One of them, the "leader", grants the claims, and the others stand by.
 """
 
-from __future__ import annotations
-
 import signal
 import time
 

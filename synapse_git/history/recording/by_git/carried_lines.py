@@ -7,8 +7,6 @@ they appear in another). Worktrees are recorded separately and in any order, so 
 Start reading at `follow`. The "carrier" is whoever moved the lines. A "turn" is an agent's work on one prompt.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Sequence
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 Lines are stored as checksums, so the record holds no text.
 """
 
-from __future__ import annotations
-
 import hashlib
 import time
 import zlib

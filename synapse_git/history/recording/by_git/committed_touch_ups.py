@@ -4,8 +4,6 @@ A "touch-up" is a rename or a change of layout in another writer's uncommitted l
 everywhere, also in a line of Ana's, and commits his work. HEAD now has the new name, so Ana's line must keep it.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections import defaultdict
 from collections.abc import Collection, Sequence

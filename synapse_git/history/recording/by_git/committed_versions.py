@@ -6,8 +6,6 @@ and removed again, so that removal would count as the user's. This module finds 
 writes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES

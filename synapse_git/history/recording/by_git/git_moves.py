@@ -6,8 +6,6 @@ One tool call may both run Git and edit a file, as ``git stash pop && sed -i …
 entries: Git's move, and then the "typed" part, which the agent wrote itself. Start reading at `GitMoves.entries`.
 """
 
-from __future__ import annotations
-
 import stat
 from collections import Counter
 from collections.abc import Sequence

@@ -5,8 +5,6 @@ at that time, the reset looks like her own doing, and no loss is on record. When
 would count as Ben's.
 """
 
-from __future__ import annotations
-
 from synapse_git.history.lines import line_owners
 from synapse_git.history.lines.line_owners import Undone
 from synapse_git.history.recording.drafts import Draft

@@ -5,8 +5,6 @@ Any command that is running at that time might be taken for the writer. So `comm
 file before it writes that version, and the recorder reads the announcements with `HookFixes`.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterable, Sequence

@@ -5,8 +5,6 @@ uncommitted changes, and keeps a journal of that. The journal lets us separate t
 made just before and after.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable, Iterator
 

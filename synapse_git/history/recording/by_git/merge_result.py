@@ -3,8 +3,6 @@
 Such a file is marked as written by Git, since it is not the own work of whoever ran the command.
 """
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

@@ -15,8 +15,6 @@ A `Cause` says who changed the file. Its ``began`` is the start of the tool call
 ``stashes`` are the ids of the stash entries that the call applies.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import os
 import stat

@@ -7,8 +7,6 @@ lines back, with a reset, a cherry-pick or any other Git command. They must not 
 `Draft` is a change of one file that is about to be recorded.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from synapse_git.base import repo_paths

@@ -5,8 +5,6 @@ records them as written by Git. After the reset, HEAD and the files look just as
 pass would find no change, so those lines would never get their real owners back.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from itertools import pairwise
 

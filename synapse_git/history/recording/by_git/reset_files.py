@@ -8,8 +8,6 @@ Start at `ResetFiles.versions`. In a `Reading`, ``base`` is HEAD's version, ``st
 it, and ``mode`` is 0 if the file is missing. `Cause.began` is the start of the tool call, or 0 if there was no call.
 """
 
-from __future__ import annotations
-
 import stat
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress

@@ -12,8 +12,6 @@ record, which exists only if the file had uncommitted changes. A writer without 
 ``how == "git"`` has only had Git write the lines, as in a merge.
 """
 
-from __future__ import annotations
-
 import os
 from collections import Counter
 from collections.abc import Iterator, Sequence

@@ -4,8 +4,6 @@ The edit history never copies a nested repository, and usually does not copy a l
 notice that one of them was moved or replaced.
 """
 
-from __future__ import annotations
-
 import os
 import zlib
 from collections.abc import Iterator

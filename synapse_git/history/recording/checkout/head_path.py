@@ -4,8 +4,6 @@ A "move" is one entry of HEAD's reflog. A "local commit" is a move that committe
 commit`` and ``git rebase --continue`` do.
 """
 
-from __future__ import annotations
-
 from functools import cached_property
 from itertools import pairwise, takewhile
 

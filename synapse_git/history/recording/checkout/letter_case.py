@@ -5,8 +5,6 @@ beside the old one, and undoing that "new file" would delete the only copy. So a
 spelling that its directory lists.
 """
 
-from __future__ import annotations
-
 import os
 import unicodedata
 from collections.abc import Callable, Collection, Iterable

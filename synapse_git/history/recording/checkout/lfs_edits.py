@@ -5,8 +5,6 @@ piece. These functions compare the real lines of three versions: the committed o
 current one.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 from synapse_git.base import content_kinds

@@ -7,8 +7,6 @@ A file's "stamp" is what `stat` reports for it. A stamp is "settled" if the file
 change the stamp. A "scan" lists the whole checkout with ``git status``.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import stat

@@ -4,8 +4,6 @@ The recorder sees the result of ``git stash pop`` only after Git has dropped the
 recognise the lines that came back.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Distinguish a change that destroys uncommitted work, such as a deletion or a reset, from an ordinary edit."""
 
-from __future__ import annotations
-
 from synapse_git.base import files
 from synapse_git.history.recording.checkout.reading import Reading, may_be_from_git
 from synapse_git.history.recording.checkout.working_tree import WorkingTree

@@ -9,8 +9,6 @@ undo of changes that are already in HEAD. `Cause.undoes_since` is the start of t
 prompt each), or 0 if the change is no undo.
 """
 
-from __future__ import annotations
-
 import math
 import os
 from collections.abc import Iterator, Sequence

@@ -5,8 +5,6 @@ The edit history cannot compare the contents of either, so it compares their fin
 removed.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import stat

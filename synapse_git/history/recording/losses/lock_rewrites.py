@@ -4,8 +4,6 @@ A command such as ``npm install`` may replace lines of the lock file that anothe
 not a loss of work. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from synapse_git.base import package_managers
 from synapse_git.history.lines.writers import CallKind, Cause
 from synapse_git.history.recording.checkout.reading import Reading

@@ -4,8 +4,6 @@ After ``cp a.py a.py.bak && git checkout a.py``, or after lines were copied to a
 lost. The recorder asks `OtherFiles` before it records a loss.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 import time

@@ -4,8 +4,6 @@ Another process may be the one that records those writes. Without the announceme
 edits or for new losses. Announcements are kept in the history's store.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from typing import NamedTuple

@@ -5,8 +5,6 @@ editor may still have the old text of such a file open. Saving that text removes
 and so have no owner, which would make their removal look like an ordinary edit.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable
 

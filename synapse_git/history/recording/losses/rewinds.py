@@ -4,8 +4,6 @@ No hook reports a rewind, so the change would be credited to the user. `recogniz
 timing. A "turn" is the agent's work on one prompt, and a "checkpoint" is the file as a turn left it.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 

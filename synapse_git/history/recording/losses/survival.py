@@ -10,8 +10,6 @@ changes. Its ``size`` is the number of its lines, without blank lines and lone b
 the file's existence. The other, `Content.whole`, stands for its exact content.
 """
 
-from __future__ import annotations
-
 import stat
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence

@@ -3,8 +3,6 @@
 A damaged database is "set aside": it is renamed, so that a new, empty history can begin.
 """
 
-from __future__ import annotations
-
 import os
 import sqlite3
 import threading

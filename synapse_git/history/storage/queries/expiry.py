@@ -4,8 +4,6 @@ The table ``entries`` has the recorded changes of files, and ``files`` has the l
 ``periods`` has the times during which each worktree was recorded. ``facts`` has other values, by kind and key.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from synapse_git.history.storage.queries.connection import Connection

@@ -3,8 +3,6 @@
 Examples are who made a commit, and which tool calls are still running. A fact expires some time after it was stored.
 """
 
-from __future__ import annotations
-
 import time
 
 from synapse_git.history.storage import database

@@ -1,7 +1,5 @@
 """Query the edit history's table of files, which has the latest state of each file that differs from HEAD."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from functools import partial
 

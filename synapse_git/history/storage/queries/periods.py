@@ -1,7 +1,5 @@
 """Queries on the periods in which a worktree was being recorded."""
 
-from __future__ import annotations
-
 import time
 
 from synapse_git.history.storage.periods import Period

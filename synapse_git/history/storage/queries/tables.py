@@ -1,7 +1,5 @@
 """Join the queries for all tables of the edit history in one class."""
 
-from __future__ import annotations
-
 from synapse_git.history.storage import location
 from synapse_git.history.storage.blobs import Blobs
 from synapse_git.history.storage.queries.entries import EntryQueries

@@ -1,7 +1,5 @@
 """Query the edit history's table of worktrees."""
 
-from __future__ import annotations
-
 import os
 import time
 from typing import NamedTuple

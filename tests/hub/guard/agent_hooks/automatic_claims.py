@@ -1,7 +1,5 @@
 """Read the claims that agents' edits have taken."""
 
-from __future__ import annotations
-
 from tests.support.box import Box
 
 

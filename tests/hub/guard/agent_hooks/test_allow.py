@@ -1,7 +1,5 @@
 """The user approves a tool call, either in the agent program's own prompt or with ``allow``."""
 
-from __future__ import annotations
-
 import json
 import os
 import pty

@@ -3,8 +3,6 @@
 The call must get the verdict that it would have got either before or after the claim ended.
 """
 
-from __future__ import annotations
-
 import os
 import pty
 import subprocess

@@ -1,7 +1,5 @@
 """Our hooks as Claude Code runs them from a project's settings."""
 
-from __future__ import annotations
-
 import codecs
 import json
 import os

@@ -1,7 +1,5 @@
 """The guard checks an agent's shell command, before it runs, for harm to the work of others."""
 
-from __future__ import annotations
-
 import os
 import time
 from pathlib import Path

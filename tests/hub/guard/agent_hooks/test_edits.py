@@ -1,7 +1,5 @@
 """Automatic claims, which edits take: one per agent and worktree, all or nothing, and kept small."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Behaviour common to all agent programs (harnesses), each tested with its own config and payloads."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 Each such program in these tests only touches a marker file. The command lines are checked, but never run.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 

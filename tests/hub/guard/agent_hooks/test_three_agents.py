@@ -1,7 +1,5 @@
 """Three agents work at once in one checkout, with edit tools, shells and Git, and no work is lost."""
 
-from __future__ import annotations
-
 import random
 import threading
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A claim that lasts until a merge outlasts its session, and passes to a new session on its branch."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.simulated_agent.agent import SimulatedAgent

@@ -1,7 +1,5 @@
 """Tests the parsing of the recorded or documented payloads that coding agents send to our hooks."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

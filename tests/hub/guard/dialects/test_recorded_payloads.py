@@ -1,7 +1,5 @@
 """Tests the parsing of hook payloads that were recorded from real coding agents."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

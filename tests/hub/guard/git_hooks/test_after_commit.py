@@ -1,7 +1,5 @@
 """Tests what follows a commit, merge or push: claims are released, and holders are notified of changes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests that every form of commit is checked against claims by the paths that it would really change."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import time

@@ -3,8 +3,6 @@
 Each operation runs twice: on a free file, and on a file that another agent has claimed.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import NamedTuple

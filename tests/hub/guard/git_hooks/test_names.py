@@ -1,7 +1,5 @@
 """Tests that changes are checked for any file name that Git accepts, whether staged or made by plumbing."""
 
-from __future__ import annotations
-
 import json
 import os
 import time

@@ -1,7 +1,5 @@
 """Tests merges, cherry-picks, reverts, rebases and patches: each is checked, and can be aborted if refused."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

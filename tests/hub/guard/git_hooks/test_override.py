@@ -1,7 +1,5 @@
 """Tests ``SYNAPSE_OVERRIDE``, which lifts a refusal if it gives a reason, and is always recorded."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

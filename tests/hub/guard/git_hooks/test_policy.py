@@ -1,7 +1,5 @@
 """Tests the guard's policies: unclaimed changes, an unreachable hub, and invalid settings."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

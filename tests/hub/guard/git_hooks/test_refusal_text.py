@@ -1,7 +1,5 @@
 """Tests the exact wording of a refusal's advice on how to commit without the claimed files."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests the guard in every kind of repository, and with settings that change or hide Git's output."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Tests ``install --strict``, which also checks ref updates, and so catches commits that skip the commit hooks."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -3,8 +3,6 @@
 The evidence is the running processes and the state files in the Git directory.
 """
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager

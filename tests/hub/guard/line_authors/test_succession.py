@@ -1,7 +1,5 @@
 """Tests who owns work after a session is cleared, forked or ended, and that running subagents are kept apart."""
 
-from __future__ import annotations
-
 import json
 import os
 from contextlib import ExitStack

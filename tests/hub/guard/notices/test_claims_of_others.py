@@ -1,7 +1,5 @@
 """What an agent hears of others' explicit claims before it edits, and after its script has changed a claimed file."""
 
-from __future__ import annotations
-
 import os
 import re
 

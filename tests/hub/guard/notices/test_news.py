@@ -1,7 +1,5 @@
 """Tests the notices that agents get unasked: about other agents, changes to their files, and worktrees."""
 
-from __future__ import annotations
-
 import pytest
 
 from synapse_git.history.lines import line_owners

@@ -1,7 +1,5 @@
 """Tests that the user is not asked to approve a command that Git is certain to refuse."""
 
-from __future__ import annotations
-
 from tests.hub.guard.commanding import box, repo, sh, verdicts
 from tests.simulated_agent.agent import SimulatedAgent
 

@@ -1,7 +1,5 @@
 """Tests that reftable, SHA-256, sparse and split indexes, and relative worktrees work like the old formats."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

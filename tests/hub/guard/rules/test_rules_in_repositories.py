@@ -1,7 +1,5 @@
 """Tests the rules in real repositories: what is allowed, what is protected, and that advised commands work."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What the hub learns from prompts and stops, and how an agent gets its messages."""
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 

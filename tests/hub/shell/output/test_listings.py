@@ -3,8 +3,6 @@
 The real programs are the oracle.
 """
 
-from __future__ import annotations
-
 import random
 import shlex
 import subprocess

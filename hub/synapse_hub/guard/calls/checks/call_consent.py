@@ -4,8 +4,6 @@ A call's "stakes" are the items for which it needs approval. Some approvals last
 `GivenAnswers`.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ An agent's edit automatically claims the file. Such a file is "held", and that a
 stand for the holder's uncommitted changes, so they are judged more leniently than other claims.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from synapse_git.agents.rights import Permission

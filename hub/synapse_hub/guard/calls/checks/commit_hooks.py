@@ -8,8 +8,6 @@ A write just before the changes are taken out is a problem too. It would be hidd
 it came back we would attribute it to the committer.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Iterable

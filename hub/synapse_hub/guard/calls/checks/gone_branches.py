@@ -5,8 +5,6 @@ upstream, so this pipeline cannot delete just any branch. `feed_command` recogni
 the branches that it may select.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

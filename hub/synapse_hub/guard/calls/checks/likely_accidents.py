@@ -4,8 +4,6 @@ An example is a subagent that drops its parent's commits. If the agent repeats t
 asked.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from synapse_git.agents.rights import Relation, Verb

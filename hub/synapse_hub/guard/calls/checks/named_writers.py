@@ -5,8 +5,6 @@ check runs before the command, so that the user can be asked at once. The comman
 agent gains nothing by a spelling that is not recognised here.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from typing import Literal

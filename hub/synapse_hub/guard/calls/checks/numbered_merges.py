@@ -5,8 +5,6 @@ GitHub) knows which branch a number stands for, so the agent is asked to name th
 branch is checked in the same way as ``git worktree remove``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from synapse_git.agents.rights import Permission

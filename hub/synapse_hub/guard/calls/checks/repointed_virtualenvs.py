@@ -4,8 +4,6 @@ An editable install (``pip install -e .``) in a linked worktree can repoint the 
 worktree. The virtualenv then stops working when the worktree is removed.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 

@@ -5,8 +5,6 @@ lines, those are discarded too. The patch may come from a file, a here-document,
 diff`. Start reading at `findings`.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator, Sequence

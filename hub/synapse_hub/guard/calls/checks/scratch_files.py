@@ -4,8 +4,6 @@ An agent's lines are normally protected until they are committed. Lines in an ig
 protection has to end in another way.
 """
 
-from __future__ import annotations
-
 from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.agents.agent_names import session_of
 from synapse_git.history.recording.recorder import Recorder

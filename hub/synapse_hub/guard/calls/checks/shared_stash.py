@@ -6,8 +6,6 @@ Ana's pop brings back Ben's changes. So `SharedStash.enter` makes Ben's call wai
 To "take" an entry is to pop, apply or drop it. To "push" is to add an entry.
 """
 
-from __future__ import annotations
-
 import re
 import threading
 import time

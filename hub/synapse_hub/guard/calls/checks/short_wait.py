@@ -1,7 +1,5 @@
 """Delay a tool call for a few seconds until an obstacle is gone, without missing the deadline of its hook."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 

@@ -4,8 +4,6 @@ The exit status does not tell: a command line may fail after its `git reset`, or
 `watch` notes the state before the call, and returns a function that compares it with the state afterwards.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Collection, Mapping
 from functools import partial

@@ -3,8 +3,6 @@
 The hub checks for the approval again when the command runs. So a spelling that is not recognised here is refused then.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from synapse_git.agents.consent import ApprovalItem

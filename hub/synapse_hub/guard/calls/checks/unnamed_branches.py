@@ -6,8 +6,6 @@ branch whose name could fit.
 An unknown word is None in ``command.words``. Its "outline" is its text, with a placeholder for each unknown part.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
 

@@ -5,8 +5,6 @@ reports when the read and the write happen, and the same command line may go on 
 blocks other writes to a file only for a few seconds.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterable

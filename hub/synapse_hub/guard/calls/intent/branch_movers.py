@@ -4,8 +4,6 @@ Git does not record who has moved a branch. If a branch loses commits during a c
 evidence for whether the call did it. `of_call` lists the suspect commands, and `evidence` matches them to a branch.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Describe what a tool call is about to do, in one form for edit tools, shell commands and other tools."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

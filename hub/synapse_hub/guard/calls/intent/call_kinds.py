@@ -4,8 +4,6 @@ The edit history uses the `CallKind`, so that it need not guess from a file's li
 written. `CallKind.TYPES` means that the call writes any new lines itself.
 """
 
-from __future__ import annotations
-
 from synapse_git.history.lines.writers import CallKind
 from synapse_hub.guard.calls.intent import script_text
 from synapse_hub.guard.calls.intent.call_intent import Intent

@@ -1,7 +1,5 @@
 """Work out from a tool call's arguments in which worktrees the call and each of its commands can write."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ One import line may have names from several writers. Say Ana adds `b` to `from m
 add `c`, which does Ana no harm. But if he drops `b`, he removes her change. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ The hub checks a long-unused ("dormant") worktree only rarely. If a call mention
 that is, resumes watching it, before the call runs.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from itertools import islice

@@ -1,7 +1,5 @@
 """Predict that a patch will fail, because a file lacks the lines that the patch quotes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

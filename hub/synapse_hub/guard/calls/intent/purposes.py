@@ -4,8 +4,6 @@ If a source file changes during `make generate`, the command has probably writte
 have saved it. An unknown program is assumed not to write source files.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ Agents often edit files with short scripts, such as ``python -c "…"``. These h
 such a script without running it.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from itertools import islice

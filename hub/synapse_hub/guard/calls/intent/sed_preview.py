@@ -1,7 +1,5 @@
 """Predict what `sed -i` will do to a file, by running the sed script on a copy of the file's content."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import tempfile

@@ -4,8 +4,6 @@ Not everything that appears during a call comes from that call. Other agents and
 all worktrees share the stash and the list of worktrees. So the agent is credited only with what its call can have made.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Sequence

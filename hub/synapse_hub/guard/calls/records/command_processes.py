@@ -4,8 +4,6 @@ A hook announces a command before the user has permitted it. No hook reports tha
 every end is reported.
 """
 
-from __future__ import annotations
-
 import shlex
 import time
 from collections import defaultdict

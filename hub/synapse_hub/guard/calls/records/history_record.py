@@ -7,8 +7,6 @@ To "sync" a checkout is to record all of its pending file changes in the history
 leaves running.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Credit an agent with what its call changes only in the index, as by ``git rm --cached``."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Note a repository's state before a command, to find the worktrees, stash entries and processes that it creates."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from contextlib import suppress

@@ -4,8 +4,6 @@ Git's hook sees only the index. It cannot tell whether the agent asked for a fil
 in (`git add -A`). That difference decides which files the agent's commit may include.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 

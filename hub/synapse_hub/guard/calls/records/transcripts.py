@@ -4,8 +4,6 @@ Those are a declined call, the user pressing Esc, and a turn that ends in an err
 an unknown format is treated as having no such events.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import stat

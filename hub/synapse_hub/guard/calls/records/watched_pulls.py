@@ -1,7 +1,5 @@
 """Remember a checkout before a pull, so that `notices.pull_reports` can tell what the pull has done."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

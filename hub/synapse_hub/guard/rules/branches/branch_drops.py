@@ -9,8 +9,6 @@ make, and its ``contents`` are the existing commits whose changes it contains. A
 before the command line runs. All functions may raise `CheckoutError`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 

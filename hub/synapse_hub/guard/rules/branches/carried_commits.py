@@ -4,8 +4,6 @@ Say Ana leaves the shared checkout on her branch, and Ben runs ``git switch -c f
 his pull request has her commits, even if she has already pushed them to her own branch.
 """
 
-from __future__ import annotations
-
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.repo import commit_lists, mainlines

@@ -6,8 +6,6 @@
 arguments for ``git rev-list`` that select all commits that stay reachable.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from synapse_git.agents import rights

@@ -4,8 +4,6 @@ In ``git commit -am fix && git pull``, the commit that may conflict does not exi
 commits that earlier commands of the same command line would make.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from functools import partial
 

@@ -3,8 +3,6 @@
 The answer follows from the command's refspecs and from settings such as ``push.default``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ push publishes everybody's commits, so Ana may not know that Ben's push has publ
 failed commit hook, an agent may believe that HEAD is its own commit, although that commit was never made.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from synapse_git.repo import ancestry, git, mainlines, operations, remotes

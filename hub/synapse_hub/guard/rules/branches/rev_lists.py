@@ -1,7 +1,5 @@
 """List commits, the files that they change, and the branches into which they may have been merged."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 from synapse_git.merging import merged_branches

@@ -6,8 +6,6 @@ The forge (such as GitHub) is never contacted, so the branch of a pull request n
 to mean the current branch, if that branch can have a pull request.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import suppress

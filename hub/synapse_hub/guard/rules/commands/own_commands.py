@@ -1,7 +1,5 @@
 """Work out the effects of a ``synapse-git`` command from its arguments."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from synapse_hub.shell.git.git_words import invocation

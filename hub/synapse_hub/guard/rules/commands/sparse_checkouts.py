@@ -5,8 +5,6 @@ sparse-checkout clean`` also removes directories that have untracked files. Outs
 files are removed, so nothing can be lost.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 This needs neither Git nor a hub, so it can also be used when those have failed.
 """
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ is how an agent makes room. That can be allowed: the history never keeps copies 
 tools generate.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection
 from functools import cache

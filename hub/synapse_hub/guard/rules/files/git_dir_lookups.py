@@ -4,8 +4,6 @@ That state is the Git directory with its locks, an operation in progress (such a
 example, ``rm .git/index.lock`` is harmful while a Git process holds that lock. Start at `changed`.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import suppress

@@ -4,8 +4,6 @@ In ``mv a.py old.py && rm old.py``, the move looks harmless. The check of ``rm``
 not exist yet. Start at `deleted_later`. A "step" is one command of the command line.
 """
 
-from __future__ import annotations
-
 import glob
 import os
 from collections.abc import Iterable, Iterator, Sequence

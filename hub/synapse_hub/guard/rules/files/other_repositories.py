@@ -4,8 +4,6 @@ The edit history has no copy of such files. This module looks for the home direc
 agent did not create, and for the user's own folders.
 """
 
-from __future__ import annotations
-
 import glob
 import os
 import time

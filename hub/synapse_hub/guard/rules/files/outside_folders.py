@@ -4,8 +4,6 @@ Such a folder is below the home directory and outside every guarded checkout, an
 agent's session. Temporary folders, caches and build output do not count.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections import deque

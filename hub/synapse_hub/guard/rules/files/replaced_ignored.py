@@ -3,8 +3,6 @@
 Say the user has an ignored ``.env``, and an agent switches to a branch that tracks ``.env``. Git overwrites the file.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 

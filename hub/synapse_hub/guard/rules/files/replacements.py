@@ -3,8 +3,6 @@
 Say Ana restores her backup with ``cp a.py.bak a.py``. If the backup has all of Ben's changes too, he loses nothing.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ An ignore rule such as ``data/`` does not match a symlink named ``data``, so ``g
 ignored files as expendable. Wherever that commit is merged, Git deletes the real folder to make room for the link.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 import tempfile

@@ -8,8 +8,6 @@ originals.
 `CheckoutError`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 
 from synapse_git.merging import dropped_commits

@@ -4,8 +4,6 @@ If they do, and the user has not edited files since their prompt, the command ne
 of the command line. Functions may raise `CheckoutError`.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Sequence
 

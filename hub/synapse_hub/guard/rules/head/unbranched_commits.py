@@ -3,8 +3,6 @@
 Such commits are lost when a rebase is aborted, when their worktree is removed, or when HEAD switches away.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import pairwise, takewhile
 

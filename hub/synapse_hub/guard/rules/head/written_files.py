@@ -4,8 +4,6 @@ A stash replaces the file on disk, so whatever the process writes afterwards is 
 call has left running after the call ended.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import time

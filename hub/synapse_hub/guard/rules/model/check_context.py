@@ -7,8 +7,6 @@ checkout.
 Work is "left over" if its session had ended before the acting agent's session began. In names, "person" means the user.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
 from functools import cache

@@ -6,8 +6,6 @@ In `git switch dev && git reset --hard HEAD~1`, the guard must know before anyth
 Here "line" means the command line, and "present" means the state before that line runs.
 """
 
-from __future__ import annotations
-
 import glob
 import re
 from collections.abc import Collection

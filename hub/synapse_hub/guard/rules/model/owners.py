@@ -5,8 +5,6 @@ agent is "live" until its session ends. A "successor" is an agent that has been 
 "person" means the user.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 
 from synapse_git.agents import agent_names

@@ -3,8 +3,6 @@
 Plain paths are compared here. Git is only run for pathspecs with wildcards or magic, such as ``*.py`` or ``:!docs``.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Sequence
 

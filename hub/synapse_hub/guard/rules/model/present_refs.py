@@ -1,7 +1,5 @@
 """Look up the refs of a checkout as they are before a command line runs, and cache the answers for that line."""
 
-from __future__ import annotations
-
 from functools import cache
 
 from synapse_git.repo import ancestry, commit_lists, git, ref_lists, refs, remotes

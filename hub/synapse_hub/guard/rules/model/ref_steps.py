@@ -10,8 +10,6 @@ A `Tip` is an existing commit, or a future one that the command line makes. Only
 ``plan`` says how a trial merge can build it. ``refs.present`` has the real refs, from before the command line runs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

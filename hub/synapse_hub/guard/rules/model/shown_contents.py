@@ -4,8 +4,6 @@ If the user lets Ben discard Ana's changes in a.py, the approval must not cover 
 `ApprovalItem` stores the changes that the holder, Ana, has at the time of the question.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Protocol
 

@@ -4,8 +4,6 @@ The guard checks a command line before it runs, so the commits that it will make
 a commit in terms of commits that already exist. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ entry, which may be somebody else's. A step may also fail or be skipped. So `pos
 stash can be in.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from typing import NamedTuple

@@ -7,8 +7,6 @@ permission table.
 A "holder" is whoever owns the work. In names, "person" means the user. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum, auto

@@ -5,8 +5,6 @@ uncommitted work in a.py". That phrase goes into the question for the user, and 
 the "holder". This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

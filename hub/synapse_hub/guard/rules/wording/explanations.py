@@ -4,8 +4,6 @@ A refusal gives each reason once, and then suggests next steps, which the code c
 refused agent. A "holder" is an agent whose work or claim blocks the call.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from synapse_git.agents import background_waits, handoff_advice

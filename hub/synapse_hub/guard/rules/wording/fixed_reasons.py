@@ -4,8 +4,6 @@ An example is the refusal of a push to main. `of` selects the function for each 
 `Explanation`: a reason, and suggestions ("ways") for what to do instead. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import os
 from typing import assert_never
 

@@ -12,8 +12,6 @@ Names used throughout:
 - ``way``: a suggested next step. An operation's ``way_out`` is the command that aborts it, if there is one.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any

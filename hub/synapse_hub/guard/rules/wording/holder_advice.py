@@ -4,8 +4,6 @@ The ``reader`` is the refused agent. The "holder" is the agent whose claim or un
 functions return "ways", which are the lines of a refusal that suggest a next step.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 

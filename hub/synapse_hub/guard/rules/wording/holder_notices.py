@@ -5,8 +5,6 @@ This module only covers events that the notices about changed lines do not alrea
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple

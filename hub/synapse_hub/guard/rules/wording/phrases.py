@@ -5,8 +5,6 @@ The user and the agent may both read the same question. So these phrases say "th
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 

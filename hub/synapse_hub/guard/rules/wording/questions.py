@@ -7,8 +7,6 @@ A "holder" is whoever owns the affected work, and an agent is "live" until its s
 the user, and a "deed" is one thing that the call would do to an agent's work.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections import defaultdict

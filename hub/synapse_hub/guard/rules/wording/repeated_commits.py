@@ -3,8 +3,6 @@
 This module does no I/O.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from synapse_hub.guard.rules.model.facts import DroppedCommits, Rewind

@@ -4,8 +4,6 @@ An approval stores these ids, and covers nothing else. If the user agrees to dro
 drop a third needs a new approval. Uncommitted work is not identified in this way. This module does no I/O.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from synapse_git.agents import consent

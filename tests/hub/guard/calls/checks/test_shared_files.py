@@ -3,8 +3,6 @@
 The tests cover which files are shared, which lines an edit would change, and how the guard protects those lines.
 """
 
-from __future__ import annotations
-
 import json
 import threading
 

@@ -1,7 +1,5 @@
 """A shell command that writes a file holds it briefly: other writers wait, but are not locked out."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import time

@@ -3,8 +3,6 @@
 An earlier session's commits may be rewritten, but not dropped.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.hub.guard.commanding import FREE, box, reads_advice, repo, sh, unknown_reader, verdicts, way  # noqa: F401

@@ -1,7 +1,5 @@
 """Set up a scratch repository in which generated commands run."""
 
-from __future__ import annotations
-
 import os
 
 # The guard asks Git only in a repository that has its hook.

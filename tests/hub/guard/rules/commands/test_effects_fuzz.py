@@ -4,8 +4,6 @@ The commands cannot leave the repository. Every path is relative and has no ``..
 remote.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil
