@@ -18,7 +18,7 @@ def main() -> None:
     gc.disable()
     _isolate()
     try:
-        from synapse_git.cli import app
+        from synapse_git.cli import app  # noqa: PLC0415 - `_isolate` must run first
 
         status = app.main(sys.argv, os.environ)
     # Ctrl-C may come while the modules are still being imported.

@@ -20,6 +20,7 @@ import weakref
 from collections.abc import Sequence
 from datetime import timedelta
 from typing import IO, Any, cast
+lazy import asyncio
 
 _VARIABLES = ("SYNAPSE_TASK", "SYNAPSE_AGENT", "SYNAPSE_RUNS")
 # The shell command that `synapse-git run` starts once it holds the claim. It prints its variables, waits to read an
@@ -194,8 +195,6 @@ class _Claim:
             raise
 
     async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
-        import asyncio
-
         # A cancellation must not drop the release from the executor's queue.
         await asyncio.shield(asyncio.get_running_loop().run_in_executor(None, self._end().finish, error))
 
@@ -268,8 +267,6 @@ async def _readable(stream: IO[str]) -> None:
 
     Otherwise, waiting claims could occupy all of the executor's threads, and the holder needs one to release its claim.
     """
-    import asyncio
-
     loop, is_readable = asyncio.get_running_loop(), asyncio.Event()
     loop.add_reader(stream, is_readable.set)
     try:

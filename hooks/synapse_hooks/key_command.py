@@ -14,11 +14,13 @@ import select
 import time
 from collections.abc import Mapping
 from typing import BinaryIO, NoReturn
+lazy import tempfile
 
 from synapse_git.agents import key_output
 from synapse_git.agents.prompt_keys import KeyOrder
 from synapse_git.base import files
 from synapse_git.base.errors import EXIT_BUG
+lazy from synapse_git.cli import app
 
 _CHECK = "To see what is undone, type: turns"
 _LATER = "It may still refuse. Once it has ended, your next prompt shows its result. To check, type: turns"
@@ -64,8 +66,6 @@ def _run_exclusively(order: KeyOrder, env: Mapping[str, str], output: BinaryIO, 
 
 
 def _list_turns(order: KeyOrder, env: Mapping[str, str], deadline: float) -> str:
-    import tempfile  # slow to load
-
     with tempfile.TemporaryFile(buffering=0) as output:
         text = _output_in_time(order, env, output, deadline)
     if text is None:
@@ -112,8 +112,6 @@ def _run_in_child(order: KeyOrder, env: Mapping[str, str], output: BinaryIO) -> 
         os.dup2(output.fileno(), 1)
         os.dup2(output.fileno(), 2)
         os.chdir(order.directory)
-        from synapse_git.cli import app
-
         status = app.main(["synapse-git", *order.arguments], env, prompted_in=order.session)
     finally:
         os._exit(status)

@@ -12,7 +12,6 @@ from functools import partial
 
 from synapse_git.agents import process_calls, running_calls
 from synapse_git.agents.running_calls import RunningCall
-from synapse_git.base import context_values
 from synapse_git.base.versioned_files import NewerFile
 
 Finder = Callable[[Mapping[str, str], str], RunningCall | None]
@@ -48,9 +47,9 @@ def by_id(call_id: str | None) -> Finder:
     return find
 
 
-def using_finder(finder: Finder) -> AbstractContextManager[None]:
+def using_finder(finder: Finder) -> AbstractContextManager[object]:
     """Make `of` use ``finder`` during the block."""
-    return context_values.using(_finder, finder)
+    return _finder.set(finder)
 
 
 def with_current_call[**P, T](function: Callable[P, T]) -> Callable[P, T]:

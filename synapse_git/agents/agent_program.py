@@ -1,7 +1,6 @@
 """`AgentProgram`: what the commands and installers know about one coding agent, such as Claude Code or Codex.
 
-Commands that agents run import this module, so it must load quickly. It omits ``from __future__ import annotations``,
-since `NamedTuple` would then compile each annotation.
+Commands that agents run import this module, so it must load quickly.
 """
 
 from collections.abc import Callable, Mapping, Sequence

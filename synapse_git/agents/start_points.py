@@ -11,6 +11,7 @@ from typing import NamedTuple
 from synapse_git.base import digests
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
+lazy from synapse_git.repo import commit_lists, ref_lists
 
 # These commands can add or delete a ref without moving HEAD. Listing all refs takes a Git process, so that is done only
 # for calls with one of these commands.
@@ -54,8 +55,6 @@ class StartPoint(NamedTuple):
             return True
         if not self.branch or not self.tip:
             return False
-        from synapse_git.repo import commit_lists  # `claim` starts sooner without it
-
         # Look for commits that `tip` has and the branch now lacks.
         return not commit_lists.is_empty(self.common_dir, self.tip, f"^refs/heads/{self.branch}", missing="skip")
 
@@ -70,8 +69,6 @@ def _read(common_dir: str, git_dir: str, *, lists_refs: bool) -> StartPoint:
     newest_stash = next(iter(refs.stash(common_dir)), "")
     ref_names = ""
     if lists_refs:
-        from synapse_git.repo import ref_lists  # `claim` starts sooner without it
-
         names = "\n".join(ref_lists.tips(common_dir, "refs/heads", "refs/tags"))
         ref_names = digests.of("sha256", os.fsencode(names)).hex()
     return StartPoint(common_dir, refs.branch(git_dir), refs.head(git_dir), newest_stash, git_dir, ref_names)

@@ -4,6 +4,8 @@ import os
 import sys
 import time
 
+lazy import psutil
+
 from synapse_git.base import files
 
 _OVERLOAD_PER_CORE = 2
@@ -13,8 +15,6 @@ def used_s(pid: int) -> float:
     """Return the CPU seconds that the process has used, or 0 if unknown. On Linux, only its main thread counts."""
     if times := _scheduled_s(pid):
         return times[0]
-    import psutil
-
     try:
         return float(sum(psutil.Process(pid).cpu_times()[:2]))
     except psutil.Error, OSError, ValueError:
@@ -24,8 +24,6 @@ def used_s(pid: int) -> float:
 def startup_s() -> float:
     """Return the seconds since this process started. The result is right only if the process has not slept yet."""
     if sys.platform == "darwin":
-        import psutil
-
         try:
             return max(time.time() - psutil.Process().create_time(), 0.0)
         except psutil.Error, OSError:

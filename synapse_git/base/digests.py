@@ -4,10 +4,9 @@ import sys
 from collections.abc import Callable
 from functools import cache
 from importlib import import_module
-from typing import TYPE_CHECKING, cast
-
-if TYPE_CHECKING:
-    from hashlib import _Hash
+from typing import cast
+lazy import hashlib
+lazy from _hashlib import HASH
 
 # CPython's own implementations. They are a few times slower than OpenSSL's, and some builds leave them out.
 _BUILT_IN = {"sha1": "_sha1", "sha256": "_sha2"}
@@ -21,16 +20,14 @@ def of(algorithm: str, data: bytes) -> bytes:
     return (built_in(data) if built_in else stream(algorithm, data)).digest()
 
 
-def stream(algorithm: str, start: bytes = b"") -> _Hash:
+def stream(algorithm: str, start: bytes = b"") -> HASH:
     """Return a `hashlib` object that has been fed ``start``, for data that arrives in parts."""
-    import hashlib
-
-    return cast("_Hash", hashlib.new(algorithm, start, usedforsecurity=False))
+    return hashlib.new(algorithm, start, usedforsecurity=False)
 
 
 @cache
-def _built_in(algorithm: str) -> Callable[[bytes], _Hash] | None:
+def _built_in(algorithm: str) -> Callable[[bytes], HASH] | None:
     try:
-        return cast("Callable[[bytes], _Hash]", getattr(import_module(_BUILT_IN[algorithm]), algorithm))
+        return cast("Callable[[bytes], HASH]", getattr(import_module(_BUILT_IN[algorithm]), algorithm))
     except ImportError:
         return None

@@ -8,12 +8,9 @@ import struct
 import sys
 from contextlib import suppress
 from functools import cache
-from typing import TYPE_CHECKING
+lazy import ctypes
 
 from synapse_git.base import files
-
-if TYPE_CHECKING:
-    import ctypes
 
 _AT_FDCWD = -100
 # RENAME_EXCHANGE on Linux, and RENAME_SWAP on macOS.
@@ -27,8 +24,6 @@ _STATX = struct.Struct("=I76xqI164x")
 
 @cache
 def _c_library() -> ctypes.CDLL:
-    import ctypes  # slow to load
-
     return ctypes.CDLL(None)
 
 
@@ -60,8 +55,6 @@ def _clone_on_macos(source: str, target: str) -> bool:
 
 def created_at(path: str) -> float:
     """Return the file's creation time in Unix seconds, or 0 if the file system does not record it. Raises: OSError."""
-    import ctypes  # slow to load
-
     library = _c_library()
     if not hasattr(library, "statx"):
         return getattr(os.stat(path), "st_birthtime", 0.0)

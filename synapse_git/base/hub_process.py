@@ -12,15 +12,18 @@ import sys
 import time
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy import hashlib
+lazy import pwd
+lazy import traceback
+
+lazy import platformdirs
+lazy from platformdirs import PlatformDirs
 
 from synapse_git import __version__
 from synapse_git.base import deadlines, files, polling, processes, trusted_programs
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, MAX_SOCKET_PATH_BYTES, RESTART_HUB
 from synapse_git.base.errors import HubUnreachable
-
-if TYPE_CHECKING:
-    from platformdirs import PlatformDirs
 
 APP = "synapse-git"
 
@@ -30,8 +33,6 @@ def home(env: Mapping[str, str]) -> str:
     found = env.get("HOME", "")
     if found.startswith("/"):
         return found
-    import pwd
-
     return pwd.getpwuid(os.geteuid()).pw_dir
 
 
@@ -61,10 +62,6 @@ def _linux_default(variable: str, default: str) -> str:
 
 
 def _platform_dirs() -> PlatformDirs:
-    # This import takes as long as starting Python. Inside a repository, callers read the location that `synapse-git
-    # install` has recorded instead.
-    import platformdirs
-
     return platformdirs.PlatformDirs(APP)
 
 
@@ -131,8 +128,6 @@ def candidates(state: str, env: Mapping[str, str]) -> list[str]:
 
 def _short_hash(text: str) -> str:
     """Return eight hex digits that distinguish one state directory from another."""
-    import hashlib
-
     return hashlib.sha256(os.fsencode(text)).hexdigest()[:8]
 
 
@@ -218,8 +213,6 @@ def log_bug(bug: Exception, name: str, env: Mapping[str, str]) -> str:
 
     Return its path, or a phrase saying why that failed.
     """
-    import traceback
-
     try:
         os.makedirs(state := state_dir(env), mode=0o700, exist_ok=True)
         with open(f"{state}/{name}", "a", errors="backslashreplace", opener=files.private) as file:

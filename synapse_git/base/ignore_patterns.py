@@ -3,16 +3,12 @@
 import re
 from collections.abc import Iterable
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from pathspec import GitIgnoreSpec
+lazy from pathspec import GitIgnoreSpec
 
 
 def parse(lines: Iterable[str]) -> GitIgnoreSpec:
     """Compile the patterns. As in Git, a malformed one matches nothing."""
-    from pathspec import GitIgnoreSpec
-
     valid = []
     for line in lines:
         with suppress(ValueError, re.error):

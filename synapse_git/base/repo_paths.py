@@ -6,6 +6,7 @@ empty parts. The root itself is ``""``. Bytes that are not valid UTF-8 are repre
 
 import binascii
 from collections.abc import Collection, Iterable, Iterator
+lazy import unicodedata
 
 from synapse_git.base.constants import MAX_DECLARED_PATHS, MAX_PATH_BYTES
 from synapse_git.base.errors import InvalidScope
@@ -124,9 +125,6 @@ def fold(path: str, *, case: bool = True, compose: bool = True) -> str:
     if path.isascii():
         return path.lower() if case else path
     if case or compose:
-        # Imported late, because it loads a megabyte of tables, and few paths need them.
-        import unicodedata
-
         if case:
             path = unicodedata.normalize("NFD", path).casefold()
         path = unicodedata.normalize("NFC", path)

@@ -7,6 +7,8 @@ import os
 import re
 from collections.abc import Mapping
 
+lazy import psutil
+
 from synapse_git.base import repo_paths
 
 _NETWORK = r"nfs\d*|cifs|smb\w*|afp\w*|afs|\w*dav\w*|ceph|glusterfs|lustre|gpfs|beegfs|gfs2|ocfs2"
@@ -20,8 +22,6 @@ _LOCAL_FUSE = r"fuse\.(fuse-overlayfs|gocryptfs|encfs|cryfs)"
 
 def kind_at(root: str) -> str:
     """Return the type of a shared file system that holds all or part of the checkout at ``root``, or ''."""
-    import psutil  # slow to load
-
     try:
         mounts = {mount.mountpoint: mount.fstype for mount in psutil.disk_partitions(all=True)}
     except OSError:  # no /proc

@@ -5,15 +5,12 @@ the machine joins or leaves a team. A waiting command must then ask in the new p
 """
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from synapse_git.base import polling
 from synapse_git.base.errors import CheckoutError
 from synapse_git.client.worktree_registry import WorktreeRegistry
 from synapse_git.repo import checkout
-
-if TYPE_CHECKING:
-    from synapse_git.client.caller import Caller
+lazy from synapse_git.client.caller import Caller
 
 # `team leave` notifies the hub that grants the team's claims before it changes this machine's settings. In between,
 # that hub answers with these refusals, although the project here still looks unchanged.

@@ -3,15 +3,12 @@
 import os
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import checkout, checkout_ids
 from synapse_git.repo.checkout import Checkout
-
-if TYPE_CHECKING:
-    from synapse_git.client.caller import Caller
+lazy from synapse_git.client.caller import Caller
 
 
 class WorktreeRegistry:

@@ -27,6 +27,9 @@ from synapse_git.landing.stages.combine import Method
 from synapse_git.landing.stages.destination import Destinations
 from synapse_git.landing.tidy.occupants import agents_still_in
 from synapse_git.repo import checkout, mainlines
+lazy from synapse_git.landing import in_place, planning, upstream
+lazy from synapse_git.landing.destinations import half_moves
+lazy from synapse_git.landing.tidy import removal, tidying
 
 
 def land_all(
@@ -65,9 +68,6 @@ def land_all(
 
 def land_upstream(invocation: LandContext, pull: Pull, *, dry_run: bool) -> LandResult:
     """Bring a fetched branch, or the base of a rebase, into the current branch."""
-    # Imported here, so that other landings start faster.
-    from synapse_git.landing import in_place, upstream
-
     here, say = invocation.checkout, invocation.reporter.message
     outcome = LandResult(pull.name, "", into=pull.local.name)
     if dry_run:
@@ -114,8 +114,6 @@ def _resolve_killed_landing(invocation: LandContext, root: str, lock: int) -> No
 
     Raise CheckoutError if that landing's journal has to stay, because the next landing would overwrite it.
     """
-    from synapse_git.landing.destinations import half_moves  # loads pygit2
-
     leftovers = half_moves.resolve(Steps(invocation.caller.env, lock), root)
     if killed_landings.has_journal(checkout.at(root)):
         raise CheckoutError(leftovers)
@@ -124,15 +122,11 @@ def _resolve_killed_landing(invocation: LandContext, root: str, lock: int) -> No
 
 
 def _plan_all(invocation: LandContext, destinations: Destinations) -> list[LandResult]:
-    from synapse_git.landing import planning  # loads pygit2
-
     return planning.plan(invocation, (), destinations, predict=False)
 
 
 def _remove_landed(invocation: LandContext, lander: Lander, outcome: LandResult, destinations: Destinations) -> None:
     """Remove a landed branch and its worktree, or add a note to ``outcome`` that says why they stay."""
-    from synapse_git.landing.tidy import removal, tidying
-
     here = invocation.checkout
     try:
         branch = branches.current(here, outcome.branch)

@@ -6,10 +6,13 @@ This module does no I/O.
 """
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy import configparser
+lazy import tomllib
+lazy from xml.etree import ElementTree as ET
+lazy from xml.etree.ElementTree import Element
 
-if TYPE_CHECKING:
-    from xml.etree.ElementTree import Element
+lazy import yaml
 
 _MAX_CHARACTERS = 500_000
 # The parsers for YAML and INI are much slower than the others.
@@ -25,8 +28,6 @@ def decode(content: bytes) -> str:
 
 
 def load_toml(content: bytes) -> Mapping[str, Any]:
-    import tomllib
-
     text = _limited_text(content, _MAX_CHARACTERS)
     if any(line.count(".") > _MAX_DOTS_PER_LINE for line in text.split("\n")):
         raise ValueError("a line has too many dots")
@@ -38,8 +39,6 @@ def load_toml(content: bytes) -> Mapping[str, Any]:
 
 def load_yaml(content: bytes) -> Mapping[str, Any]:
     """Return the mapping at the top, or {} if there is none. All scalars stay strings, so 1.10 differs from 1.1."""
-    import yaml
-
     try:
         # BaseLoader ignores tags, and builds only strings, lists and dicts. Its C version crashes on deep nesting.
         document = yaml.load(_limited_text(content, _MAX_SLOW_CHARACTERS), yaml.BaseLoader)  # noqa: S506
@@ -50,8 +49,6 @@ def load_yaml(content: bytes) -> Mapping[str, Any]:
 
 
 def load_ini(content: bytes) -> Mapping[str, Mapping[str, str]]:
-    import configparser
-
     text = _limited_text(content, _MAX_SLOW_CHARACTERS)
     if any(len(line) > _MAX_INI_LINE_CHARACTERS for line in text.split("\n")):
         raise ValueError("a line is too long")
@@ -65,8 +62,6 @@ def load_ini(content: bytes) -> Mapping[str, Mapping[str, str]]:
 
 def load_xml(content: bytes) -> Element:
     """Return the root element. Tags are given without their namespace."""
-    from xml.etree import ElementTree as ET
-
     text = _limited_text(content, _MAX_CHARACTERS)
     if "<!ENTITY" in text or "<!ATTLIST" in text:
         raise ValueError("entities and default attributes can expand to any size")

@@ -9,11 +9,14 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import cached_property, lru_cache
+lazy import tomllib
 
-from synapse_git.base import context_values
 from synapse_git.languages import file_kinds
 from synapse_git.languages.plain_text import PlainText
 from synapse_git.languages.source import Mention, Source
+lazy from synapse_git.languages import python_source
+lazy from synapse_git.languages.python_source import PythonSource
+lazy from synapse_git.languages.tree_source import TreeSource
 
 MAX_PARSED_BYTES = 1_000_000
 _MAX_CACHED = 32
@@ -88,7 +91,7 @@ def cached() -> Iterator[None]:
     Syntax trees are large, so the cache is dropped when the block ends.
     """
     parse: Callable[[str, bytes], Source] = lru_cache(_MAX_CACHED)(_parse)
-    with context_values.using(_cached_parse, parse):
+    with _cached_parse.set(parse):
         yield
 
 
@@ -106,16 +109,10 @@ def _parse(path: str, content: bytes) -> Source:
         case "JSON":
             return _Data(path, content, json.loads)
         case "TOML":
-            import tomllib
-
             return _Data(path, content, tomllib.loads)
         case "Python":
-            from synapse_git.languages.python_source import PythonSource
-
             return PythonSource(path, content)
         case _:
-            from synapse_git.languages.tree_source import TreeSource
-
             return TreeSource(name, family(path), content, module_name)
 
 
@@ -126,8 +123,6 @@ def mentions(path: str, content: bytes, names: Collection[str]) -> Iterable[Ment
     """
     if language(path) != "Python" or len(content) > MAX_PARSED_BYTES:
         return source(path, content).mentions(names)
-    from synapse_git.languages import python_source
-
     return python_source.excerpt(path, content.removeprefix(b"\xef\xbb\xbf"), names).mentions(names)
 
 

@@ -11,16 +11,13 @@ import stat
 from collections import Counter
 from contextlib import ExitStack
 from functools import cache, cached_property, lru_cache, partial
-from typing import TYPE_CHECKING
 
 from synapse_git.merging import main_log, trial_merge
 from synapse_git.merging.main_log import MainLog
 from synapse_git.repo import git
 from synapse_git.repo.commit_logs import CommitDiff, DiffEntry
 from synapse_git.repo.git_objects import GitObjects, TreeEntry
-
-if TYPE_CHECKING:
-    from synapse_git.merging.taken_back import TakenBack
+lazy from synapse_git.merging.taken_back import MergedChange, TakenBack
 
 # A larger file is not read, and so cannot rule a commit out.
 _MAX_READ_BYTES = 4 << 20
@@ -79,8 +76,6 @@ class ChangeSearch:
 
         ``position`` is that of the first commit that brought any of the change into main.
         """
-        from synapse_git.merging.taken_back import MergedChange  # loads pygit2
-
         change = MergedChange(self._objects, self._log, old, new, position)
         return change.taken_back(self._diff(old, new), self._main)
 

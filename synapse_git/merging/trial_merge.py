@@ -19,6 +19,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.merging import scratch_folders, unmerged_history
 from synapse_git.merging.unmerged_history import Beginning
 from synapse_git.repo import git
+lazy from synapse_git.base.libgit2 import pygit2
 
 DIFF_TREES = ("diff-tree", "--always", "-r", "-z", "--no-renames")
 
@@ -171,8 +172,6 @@ class Merger:
         return "" if merged.conflicts else merged.tree
 
     def _merge_with_libgit2(self, base: str, ours: str, theirs: str) -> str:
-        from synapse_git.base.libgit2 import pygit2
-
         try:
             repository = pygit2.Repository(self._scratch)
             repository.odb.add_disk_alternate(self._objects)

@@ -16,11 +16,13 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import partial
 from typing import IO, NamedTuple
+lazy import tempfile
 
-from synapse_git.base import context_values, layout, trusted_programs
+from synapse_git.base import layout, trusted_programs
 from synapse_git.base.constants import GIT_TIMEOUT_SECONDS
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import no_hooks
+lazy from synapse_git.repo import config_places, git_confinement
 
 # Our Git commands never ask a file-system monitor, never take a lock that a user's own command may need, and never page
 # or prompt. The monitor is set to '' because Git 2.34 would take "false" for the name of a program.
@@ -63,7 +65,7 @@ def deadline(seconds: float | None) -> Iterator[None]:
 
     None lifts the caller's deadline, so that each call has only its own timeout.
     """
-    with context_values.using(_deadline, None if seconds is None else time.monotonic() + seconds):
+    with _deadline.set(None if seconds is None else time.monotonic() + seconds):
         yield
 
 
@@ -73,7 +75,7 @@ def unconfined() -> Iterator[None]:
 
     This is meant for our command-line program, which has no more rights than whoever starts it.
     """
-    with context_values.using(_is_confined, False):
+    with _is_confined.set(False):
         yield
 
 
@@ -135,8 +137,6 @@ def users_places(directory: str) -> Mapping[str, str]:
     A confined thread gets the values that `config_places` has stored. Any other thread gets those of this process.
     Raises: CheckoutError.
     """
-    from synapse_git.repo import config_places
-
     return config_places.recall(os.environ, directory) if _is_confined.get() else config_places.of(os.environ)
 
 
@@ -145,8 +145,6 @@ def _with_users_config(arguments: Sequence[str], env: Mapping[str, str]) -> Mapp
 
     ``env`` is left alone if the caller has already chosen another configuration than the hub's own.
     """
-    from synapse_git.repo import config_places
-
     directory = arguments[1] if arguments[0] in ("-C", "--git-dir") else env.get("GIT_DIR")
     if not directory or config_places.of(env) != config_places.of(os.environ):
         return env
@@ -164,8 +162,6 @@ def _prepared(
 ) -> tuple[list[str], Mapping[str, str]]:
     """Return the command line and the environment with which to start Git. Raises: CheckoutError."""
     if _is_confined.get():
-        from synapse_git.repo import git_confinement  # commands start sooner without it
-
         config_env = env if keeps_config else _with_users_config(arguments, env)
         arguments, env = git_confinement.confined(
             arguments, config_env, lambda words: run(words, config_env, ok=(0, 1)), drivers=drivers
@@ -240,15 +236,13 @@ class GitProcess:
             self._kill()
             raise GitTimeout(f"{self._name()} took too long") from None
         status, error_text = self._child.returncode, errors.decode("utf-8", "replace").strip()
-        if status and self._may_repeat:
-            from synapse_git.repo import git_confinement
-
-            # A filter such as git-lfs may be missing from the hub's PATH, which makes the whole command fail. That must
-            # not hide the changes in all other files, so retry without filters.
-            if git_confinement.may_work_without_filters(self._arguments, status, error_text):
-                if self._stdin:
-                    os.lseek(self._stdin.fileno(), 0, os.SEEK_SET)  # the file object does not know how far Git has read
-                return self._again(drivers=False, stdin=self._stdin).finish()
+        # A filter such as git-lfs may be missing from the hub's PATH, which makes the whole command fail. That must not
+        # hide the changes in all other files, so retry without filters.
+        may_retry = status and self._may_repeat
+        if may_retry and git_confinement.may_work_without_filters(self._arguments, status, error_text):
+            if self._stdin:
+                os.lseek(self._stdin.fileno(), 0, os.SEEK_SET)  # the file object does not know how far Git has read
+            return self._again(drivers=False, stdin=self._stdin).finish()
         return status, printed or b"", error_text
 
     def result(self, ok: Collection[int] = (0,)) -> bytes:
@@ -275,8 +269,6 @@ class GitProcess:
 
     def _name(self) -> str:
         """Return the command's name for error messages, such as ``git status``."""
-        from synapse_git.repo import git_confinement
-
         return f"git {git_confinement.split(self._arguments).verb}".rstrip()
 
 
@@ -305,8 +297,6 @@ def run_with_input(
     arguments: Sequence[str], env: Mapping[str, str], stdin: bytes, *, ok: Collection[int] = (0,)
 ) -> bytes:
     """Like `run`, but give Git ``stdin`` as its input."""
-    import tempfile  # slow to import, and most commands give Git no input
-
     with tempfile.TemporaryFile() as file:
         file.write(stdin)
         file.seek(0)

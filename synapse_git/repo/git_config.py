@@ -7,14 +7,13 @@ import os
 import re
 import threading
 from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from synapse_git.base import files, hub_process, layout
 from synapse_git.base.bounded import trim
 from synapse_git.repo import git, settings
-
-if TYPE_CHECKING:
-    from synapse_git.repo.config_places import Places
+lazy from synapse_git.repo import config_places
+lazy from synapse_git.repo.config_places import Places
 
 # The keys that `Config.settings` keeps.
 _CHECKOUT_SETTING_KEYS = re.compile(
@@ -163,8 +162,6 @@ def cached(git_dir: str, places: Places | None = None) -> Config:
 
 def _read_with_stamps(git_dir: str, places: Places | None, earlier_files: Iterable[str]) -> _Cached:
     """Read the configuration for the cache. ``earlier_files`` are the files that the previous result depended on."""
-    from synapse_git.repo import config_places  # commands start sooner without it
-
     places_file = config_places.record_file(os.environ)
     stamps_before = {places_file: files.stamp(places_file)}
     if places is None:

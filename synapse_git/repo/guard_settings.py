@@ -10,6 +10,8 @@ import os
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
+lazy import difflib
+lazy import tomllib
 
 from synapse_git.base import files, hub_process, texts
 from synapse_git.base.claim_kinds import ClaimKind
@@ -214,8 +216,6 @@ def correction(key: str, value: str, file: str = "") -> str:
 
 def _likely_value(setting: Setting, invalid: str) -> str:
     """Return a valid value to suggest in place of ``invalid``."""
-    import difflib
-
     if setting.kind is SettingType.DURATION:
         return "20m"
     if close := difflib.get_close_matches(invalid.lower(), setting.words, n=1):
@@ -341,8 +341,6 @@ def _is_wrong_table(name: str, entries: object) -> bool:
 
 def _closest(name: str, known: Iterable[str]) -> str:
     """Return the entry of ``known`` that ``name`` probably misspells, or '' if none is similar enough."""
-    import difflib
-
     return "".join(difflib.get_close_matches(_normalized(name), known, n=1, cutoff=_NEAR_MISS))
 
 
@@ -387,8 +385,6 @@ def _load(path: str) -> dict[str, object]:
 
 
 def _parse(raw: bytes) -> dict[str, object]:
-    import tomllib
-
     if len(raw) > MAX_FILE_BYTES:
         raise ValueError(f"it is over {MAX_FILE_BYTES} bytes")
     return tomllib.loads(texts.decode_file(raw))

@@ -6,6 +6,7 @@ The commands and the hub both use `claimable`, so a claim over HTTP protects wha
 import os
 import re
 from collections.abc import Sequence
+lazy import glob
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import UsageError
@@ -49,8 +50,6 @@ def is_pattern(given: str, directory: str) -> bool:
     may_have_wildcards = any(sign in given for sign in "*?[") or _CERTAIN.search(given)
     if not may_have_wildcards or os.path.lexists(os.path.join(directory, given)):
         return False
-    import glob  # few arguments need it
-
     if not (_CERTAIN.search(given) or next(glob.iglob(given, root_dir=directory), None)):
         return False
     # It may be the real name of a file that was deleted. Git exits with 128 for a path outside of the worktree.

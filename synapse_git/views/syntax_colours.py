@@ -11,12 +11,11 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from functools import lru_cache
-from typing import TYPE_CHECKING
+
+lazy from pygments.lexer import Lexer
+lazy from pygments.lexers import find_lexer_class_for_filename
 
 from synapse_git.views.patch_paths import unquoted
-
-if TYPE_CHECKING:
-    from pygments.lexer import Lexer
 
 Colours = dict[int, list[tuple[int, int, str]]]
 """The (start, end, kind) spans, by line index in the patch. Positions count code points, without the leading sign."""
@@ -112,8 +111,6 @@ def _kind_of(token: str) -> str:
 
 def _main() -> None:
     """Read a patch, and print a line of JSON for each side as soon as it is done."""
-    from pygments.lexers import find_lexer_class_for_filename  # only the child loads it
-
     lexer_class_for = lru_cache(find_lexer_class_for_filename)
     for name, lines in _sides(sys.stdin.buffer.read().decode()):
         if lexer_class := lexer_class_for(name):

@@ -16,6 +16,7 @@ from synapse_git.repo.bases import REMEMBERED_KEY, Bases
 from synapse_git.repo.branch_refs import FETCHED, LOCAL, Ref
 from synapse_git.repo.mainlines import Mainlines
 from synapse_git.views import marks
+lazy from synapse_git.merging import inherited_commits, trial_merge
 
 
 class _PushedBranch(NamedTuple):
@@ -33,8 +34,6 @@ def by_branch(repository: str, roots: Mapping[str, str]) -> dict[str, Item]:
     candidates = [*_pushed_branches(known, roots)]
     if not candidates:
         return {}
-    from synapse_git.merging import trial_merge  # `status` starts sooner without it
-
     pairs = [(branch.pushed.commit, branch.base.commit) for branch in candidates]
     directory, items = checkout.work_tree(repository, os.environ), {}
     conflicts = trial_merge.conflicting_paths(directory, repository, git_config.cached(repository).settings, pairs)
@@ -77,8 +76,6 @@ def _is_own_proposal(known: Bases, branch: _PushedBranch) -> bool:
 
     The other branch may be the real base of a stacked branch.
     """
-    from synapse_git.merging import inherited_commits  # `status` starts sooner without it
-
     local, _, base = branch
     commits = inherited_commits.unmerged(known.mainlines.common_dir, local.name, local.commit, base.name, base.commit)
     return not known.origins.is_copy(local.name) and not any(commit.is_pushed for commit in commits)

@@ -11,6 +11,7 @@ from synapse_hub.core.refusals import Decided, Outcome, Refusal
 from synapse_hub.journal.journal import Journal
 from synapse_hub.journal.sqlite_store import SqliteStore
 from synapse_hub.writer import Hub
+lazy from synapse_hub.journal.postgres_store import PostgresStore
 
 
 class FakeClock:
@@ -46,8 +47,6 @@ def open_journal(
     """
     if not database:
         return Journal(str(directory), open_store)
-    from synapse_hub.journal.postgres_store import PostgresStore
-
     mixins = (open_store,) if isinstance(open_store, type) and open_store is not SqliteStore else ()
     store_class: Any = type("Shared", (*mixins, PostgresStore), {})
     return Journal(

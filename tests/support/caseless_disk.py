@@ -9,6 +9,7 @@ from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
+lazy import mfusepy
 
 from tests.support.waiting import until
 
@@ -57,8 +58,6 @@ def rename(old, new):
 
 
 def serve(backing, mount):
-    import mfusepy
-
     def forwarded(call):
         return lambda path, *rest: call(stored(path), *rest)
 

@@ -13,6 +13,8 @@ from itertools import count
 from pathlib import Path
 from typing import Any, Self
 
+lazy import psycopg
+
 from tests.hub.team.hosts import free_port
 from tests.support.ports import listens
 from tests.support.waiting import until
@@ -82,8 +84,6 @@ class Server:
 
     def start(self) -> None:
         """Start the server, and wait until it accepts connections."""
-        import psycopg
-
         found = programs()
         assert found is not None
         words = [f"port={self.port}", f"unix_socket_directories={self.directory}", "max_connections=50"]
@@ -148,8 +148,6 @@ class Server:
 
     def new(self) -> str:
         """Create an empty database, and return its URL."""
-        import psycopg
-
         name = f"synapse{next(self._names)}"
         with psycopg.connect(self.url("postgres"), autocommit=True) as database:
             database.execute(f"CREATE DATABASE {name}".encode())

@@ -23,6 +23,15 @@ from threading import Lock
 from typing import Any
 from unittest import mock
 
+lazy import msgspec
+
+lazy from synapse_git.base import shared_mounts
+lazy from synapse_git.base.libgit2 import pygit2
+lazy from synapse_git.history import sharing
+lazy from synapse_git.history.storage import selection
+lazy from synapse_hub.__main__ import main
+lazy from synapse_hub.api.app import add_host_routes, make_app
+
 # Not imported from the product, since `tests.comparison` runs these tests with an earlier release too.
 DEADLINE_VARIABLE = "SYNAPSE_TEST_DEADLINE_FACTOR"
 _PROGRAM = ["-I", "-m", "synapse_hub"]
@@ -102,8 +111,7 @@ def _serve(line: socket.socket) -> int:
     A message has the arguments, the environment, the directory, and two file descriptors for output.
     """
     gc.disable()
-    from synapse_hub.__main__ import main
-
+    run_hub = main  # load the hub before the first fork
     _warm_up()
     gc.freeze()
     gc.enable()
@@ -119,7 +127,7 @@ def _serve(line: socket.socket) -> int:
                 os._exit(0)
             arguments, env, directory = json.loads(text)
             _become(env, directory, *files)
-            status = main(arguments)
+            status = run_hub(arguments)
             sys.stdout.flush()
             # Tidying up the interpreter would copy all of the memory that is shared with the others.
             os._exit(status)
@@ -131,13 +139,6 @@ def _serve(line: socket.socket) -> int:
 
 def _warm_up() -> None:
     """Import and compile in advance what each hub would otherwise load on first use."""
-    import msgspec
-
-    from synapse_git.base import shared_mounts
-    from synapse_git.history import sharing
-    from synapse_git.history.storage import selection
-    from synapse_hub.api.app import add_host_routes, make_app
-
     for module in _LOADED_LATE:
         with suppress(ImportError):  # psycopg is an extra
             import_module(module)
@@ -156,8 +157,6 @@ def _warm_up() -> None:
 
 def _become(env: dict[str, str], directory: str, out: int, err: int) -> None:
     """Make a forked process behave as if it had been started with this environment, directory and output."""
-    from synapse_git.base.libgit2 import pygit2
-
     option, level = pygit2.enums.Option, pygit2.enums.ConfigLevel
     os.chdir(directory)
     os.environ.clear()

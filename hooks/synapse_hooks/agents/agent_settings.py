@@ -9,6 +9,7 @@ import json
 import os
 from collections.abc import Mapping, Sequence
 from typing import Any
+lazy import tomllib
 
 from synapse_git.agents.agent_program import AgentProgram, Entry
 from synapse_git.base import nested_values
@@ -115,8 +116,6 @@ class _SettingsFiles:
         text = _text(file)
         try:
             if file.endswith(".toml"):
-                import tomllib  # slow to import
-
                 return tomllib.loads(text.removeprefix("\ufeff"))
             # An agent with `lenient_settings` restricts the JSON syntax only in its hooks file.
             if not self._program.lenient_settings and _unsupported_syntax(self._program, text):

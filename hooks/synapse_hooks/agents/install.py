@@ -8,6 +8,7 @@ import json
 import os
 from collections.abc import Mapping, Sequence
 from typing import Any
+lazy import shutil
 
 from synapse_git import __version__
 from synapse_git.agents.agent_program import AgentProgram
@@ -177,8 +178,6 @@ def _names_our_hook(path: str) -> bool:
 
 def is_on_path(name: str, env: Mapping[str, str]) -> bool:
     """Check whether the PATH of ``env`` has a program of that name."""
-    import shutil  # slow to import
-
     return shutil.which(name, path=env.get("PATH")) is not None
 
 

@@ -11,6 +11,8 @@ import time
 from collections.abc import Callable
 from typing import NamedTuple
 
+lazy import psutil
+
 from synapse_git.agents import agent_names
 from synapse_git.base import files
 from synapse_hub.api.page.listener import WebPage
@@ -97,6 +99,4 @@ def resident_bytes() -> int:
     try:
         return int(files.read("/proc/self/statm", 256).split()[1]) * resource.getpagesize()
     except OSError:
-        import psutil  # Imported here because it uses memory itself, and Linux does not need it.
-
         return int(psutil.Process().memory_info().rss)

@@ -22,6 +22,7 @@ from synapse_hub.core.commands import Body
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.service.services import Services
 from synapse_hub.threads import in_own_thread
+lazy from synapse_git.history.recovery import confirming, recover
 
 # The non-negative integers that SQLite can store.
 _ENTRY_IDS = range(1 << 63)
@@ -73,8 +74,6 @@ def _save_confirmed(store: Store, worktree: int, files: Sequence[PendingRecovery
 
     A write to any other file is then recorded as an ordinary edit.
     """
-    from synapse_git.history.recovery import confirming, recover  # imported here, so that the hub starts faster
-
     root = store.root_of(worktree)
     # `checkout.at` returns the checkout's git dir, and `checkout.shared` the common dir that belongs to it.
     archive = recover.Archive(store, checkout.shared(checkout.at(root)))

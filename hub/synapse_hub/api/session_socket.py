@@ -17,6 +17,8 @@ from typing import Annotated, Any, assert_never
 import msgspec
 from msgspec.structs import replace
 from starlette.websockets import WebSocket, WebSocketDisconnect, WebSocketState
+lazy from cryptography.exceptions import InvalidSignature
+lazy from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 
 from synapse_git.base import constants
 from synapse_hub.api.requests import peer, principal
@@ -41,10 +43,6 @@ def verified_key(key: str, signature: str, statement: bytes) -> str:
 
     Raises: Rejected.
     """
-    # This library is large, so import it only when a session has a key.
-    from cryptography.exceptions import InvalidSignature
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
-
     try:
         raw = base64.b64decode(key, validate=True)
         Ed25519PublicKey.from_public_bytes(raw).verify(base64.b64decode(signature, validate=True), statement)

@@ -14,9 +14,10 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
+lazy import httpx
 
 from synapse_git import __version__
 from synapse_git.base import skew, urls
@@ -26,9 +27,6 @@ from synapse_hub.core.refusals import Refusal
 from synapse_hub.hub_config import Peer
 from synapse_hub.peers.rollback_check import HEARD, STAMP, RollbackCheck
 from synapse_hub.peers.signatures import SignedRequest, Signer
-
-if TYPE_CHECKING:
-    import httpx  # takes a tenth of a second, which a hub without a team saves
 
 # A hub refuses a request that was signed before the hub started. If the sender's clock is behind, a hub that has just
 # started also refuses new requests. So such a request is sent again after this delay, which makes up for a clock that
@@ -282,8 +280,6 @@ class PeerClient:
 
         Raises: httpx.TransportError, httpx.InvalidURL.
         """
-        import httpx
-
         if peer_stamp := self._rollback.heard_of(self.name):
             request.headers[HEARD] = peer_stamp
         request.headers[VERSION] = __version__
@@ -319,8 +315,6 @@ def _with_upgrade_advice(peer: str, reply: Reply) -> Reply:
 
 
 def _connection_pool(certificate: str, idle_s: float = OWNER_DEADLINE_SECONDS) -> httpx.AsyncHTTPTransport:
-    import httpx
-
     return httpx.AsyncHTTPTransport(
         verify=client_context(certificate),
         limits=httpx.Limits(max_connections=None, keepalive_expiry=idle_s),
@@ -344,8 +338,6 @@ def client_context(certificate: str) -> ssl.SSLContext:
 @contextmanager
 def connection_errors(url: str) -> Iterator[None]:
     """Turn the errors of httpx into `Unreachable`, in a block that talks to ``url``."""
-    import httpx
-
     try:
         yield
     except httpx.InvalidURL as error:

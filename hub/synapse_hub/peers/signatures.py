@@ -12,9 +12,10 @@ import base64
 import hashlib
 import re
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
 
 import msgspec
+lazy from cryptography.exceptions import InvalidSignature
+lazy from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
 from synapse_git.base.constants import (
     DEFAULT_MESSAGE_AUTH_FUTURE_SKEW_SECONDS,
@@ -24,9 +25,6 @@ from synapse_git.base.constants import (
 )
 from synapse_git.base.texts import span
 from synapse_hub.core.refusals import Refusal
-
-if TYPE_CHECKING:
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
 _COVERED_HEADERS = ("content-type", "idempotency-key")
 _DIGEST = "content-digest"
@@ -162,8 +160,6 @@ def verify(
 
 def _matches(request: SignedRequest, parameters: str, key: Ed25519PublicKey) -> bool:
     """Return true if the body matches its digest, and the request's signature was made with ``key``."""
-    from cryptography.exceptions import InvalidSignature
-
     if request.headers.get(_DIGEST) != _digest(request.body):
         return False
     text = request.headers.get("signature", "")

@@ -5,6 +5,8 @@ from collections.abc import Callable
 from typing import Protocol
 
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
+lazy from synapse_hub.watch.inotify_events import InotifyEvents
+lazy from synapse_hub.watch.marker_events import MarkerEvents
 
 
 class FileEvents(Protocol):
@@ -47,10 +49,6 @@ def watch(tree: WorkingTree, scratch: str, wake: Callable[[], None]) -> FileEven
         wake: called when there are new events, or when the state of the watch has changed.
     """
     if sys.platform == "linux":
-        from synapse_hub.watch.inotify_events import InotifyEvents
-
         return InotifyEvents(tree, wake)
     else:  # noqa: RET505 - mypy skips only a branch of a platform check
-        from synapse_hub.watch.marker_events import MarkerEvents
-
         return MarkerEvents(tree.root, scratch, wake)

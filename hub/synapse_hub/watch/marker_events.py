@@ -14,6 +14,8 @@ import unicodedata
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 
+lazy import watchfiles
+
 from synapse_git.base import files, repo_paths
 from synapse_git.history.storage import own_directories
 from synapse_hub.watch.root_inode import inode
@@ -96,8 +98,6 @@ class MarkerEvents:
         return arrived
 
     def _run(self) -> None:
-        import watchfiles
-
         logging.getLogger("watchfiles").setLevel(logging.WARNING)  # or it logs every batch
         while True:
             self._stop.clear()

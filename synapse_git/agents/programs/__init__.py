@@ -3,16 +3,14 @@
 To add an agent, add ``NAME.py`` here and in `synapse_hub.guard.dialects`.
 
 An agent's module is imported when it is first needed. That happens at the start of every synapse-git command that runs
-in the agent's shell. To keep those commands fast, the module must import slow modules only inside functions.
+in the agent's shell. To keep those commands fast, the module must use `lazy import` for slow modules.
 """
 
 import os
 from collections.abc import Iterable, Iterator, Mapping
 from importlib import import_module
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from synapse_git.agents.agent_program import AgentProgram
+lazy from synapse_git.agents.agent_program import AgentProgram
 
 
 class _Programs(Mapping[str, "AgentProgram"]):

@@ -10,6 +10,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from typing import Annotated, Literal
 
 import msgspec
+lazy import psutil
 
 from synapse_git.base import files
 from synapse_git.base.constants import PRIVATE_INDEX
@@ -106,8 +107,6 @@ def is_committing(token: str) -> bool:
 
     Git keeps running when the command that started it is killed.
     """
-    import psutil  # slow to load, and needed only after a kill
-
     for process in psutil.process_iter():
         with suppress(psutil.Error, OSError, SystemError):
             is_commit = process.name() == "git" and "commit" in process.cmdline()

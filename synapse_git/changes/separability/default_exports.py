@@ -12,6 +12,7 @@ from synapse_git.changes.separability import names
 from synapse_git.changes.separability.cuts import Cut, Dependency
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.languages import parsers
+lazy from synapse_git.changes.separability.imports import CutImports
 
 _EXPORT = re.compile(rb"\bexport\s+default\b|\bdefault\s*[,}]|\bmodule\.exports\b")
 # Matches `import Cart from "./basket"` and `export { default as Cart } from "./basket"`. Group 1 is the module.
@@ -31,8 +32,6 @@ def find_dependencies(tree: WorkingTree, cuts: Sequence[Cut]) -> Iterator[Depend
     exporters = {cut.path: lines for cut in scripts if (lines := _left_out_exports(cut))}
     if not exporters:
         return
-    from synapse_git.changes.separability.imports import CutImports  # slow to load
-
     imports = CutImports(tree, cuts)
     for cut in scripts:
         for index, module in _added_imports(cut):

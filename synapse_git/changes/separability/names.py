@@ -21,7 +21,7 @@ import re
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cache, partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.separability import members
@@ -31,9 +31,7 @@ from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.languages import parsers
 from synapse_git.languages.families import FAMILIES
 from synapse_git.languages.source import Mention, Role, Source
-
-if TYPE_CHECKING:
-    from synapse_git.changes.separability.imports import CutImports
+lazy from synapse_git.changes.separability.imports import CutImports
 
 _WORD = re.compile(rb"[\w$\x80-\xff]+")
 _COMMENT = re.compile(rb"\s*(#(?!include|\[)|//(?!go:embed)|/\*|\* |-- |<!--)")
@@ -81,8 +79,6 @@ def find_dependencies(tree: WorkingTree, cuts: Sequence[Cut]) -> Iterator[Depend
 
 
 def _read_imports(tree: WorkingTree, cuts: Sequence[Cut]) -> CutImports:
-    from synapse_git.changes.separability.imports import CutImports
-
     return CutImports(tree, cuts)
 
 

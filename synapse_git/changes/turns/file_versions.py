@@ -28,6 +28,7 @@ from synapse_git.history.storage.records import Copy, Entry, Move, Place
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.repo import refs
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
+lazy from synapse_git.changes.uncommitted import worktree_files
 
 MISSING = Blob(0, b"")
 MAX_HEAD_MOVES = 200
@@ -139,8 +140,6 @@ class FileVersions:
 
         This only affects versions that come from Git. Without this call, `load` returns them as Git stores them.
         """
-        from synapse_git.changes.uncommitted import worktree_files  # slow to load, and `diff` seldom needs it
-
         waiting = {version for version in versions if version.in_git}
         waiting = {version for version in waiting if self._content(version) is not None}
         while waiting:

@@ -20,7 +20,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from fnmatch import fnmatchcase
 from functools import cache, cached_property, partial
 from itertools import groupby
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -47,10 +47,9 @@ from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet, Store
 from synapse_git.repo import git_config, refs, settings
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
-
-if TYPE_CHECKING:
-    from synapse_git.changes.uncommitted.relations import Viewpoint
-    from synapse_git.history.recording.recorder import Recorder
+lazy from synapse_git.changes.uncommitted import shared_imports
+lazy from synapse_git.changes.uncommitted.relations import Viewpoint
+lazy from synapse_git.history.recording.recorder import Recorder
 
 GIT = "git"
 """The writer name for the untouched result of a merge, cherry-pick or rebase in progress."""
@@ -367,7 +366,6 @@ class FileWork:
             return OwnLines(separation.to_commit(lines, chosen, needed), {})
         if self._lock_versions and (installed := self._lock_versions.as_left(self.path, self.state, lines, chosen)):
             return OwnLines(installed, {}, is_earlier=True)
-        from synapse_git.changes.uncommitted import shared_imports  # slow to load
 
         def staying(owners: Writers) -> Writers:
             return frozenset(filter(chosen, owners))

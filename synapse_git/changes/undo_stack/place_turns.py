@@ -28,6 +28,8 @@ from synapse_git.changes.undo.request import LineRange, UndoRequest
 from synapse_git.history.lines import line_matching
 from synapse_git.history.storage import turns
 from synapse_git.history.storage.turns import Turn
+lazy from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
+lazy from synapse_git.changes.undo.follow.lineages import Lineages
 
 # Matches the `(x)` in `(x)=>y`. Formatters add or drop these parentheses.
 _SOLE_PARAMETER = re.compile(rb"\((\w+)\)(?==>)")
@@ -81,9 +83,6 @@ def _names_of_moved_files(work: Work, first: Turn) -> list[list[str]]:
     missing = {path: first_ids[path] for path in first_ids if not os.path.lexists(work.tree.full(path))}
     if not missing:
         return []
-    from synapse_git.changes.undo.choose.turn_choice import ChosenTurns  # slow to load
-    from synapse_git.changes.undo.follow.lineages import Lineages
-
     chosen = ChosenTurns(work, UndoRequest(first.agent, since=first.number))
     follower = Lineages(work, FileVersions(work.store, work.tree), chosen, entries, through_commits=True)
     return [lineage.paths for lineage in follower.starting_at(missing)]

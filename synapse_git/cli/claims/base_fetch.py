@@ -18,6 +18,10 @@ from synapse_git.cli.common import output, path_display
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.repo import git, git_config, no_hooks, uncommitted
+lazy from synapse_git.client import base_versions
+lazy from synapse_git.landing.destinations import network
+lazy from synapse_git.landing.model import steps
+lazy from synapse_git.repo import mainlines, prefetches, ref_lists
 
 _TIMEOUT_S = 5.0
 _WAITING_TIMEOUT_S = 60.0
@@ -43,12 +47,6 @@ def fetch(context: Context, name: str = "", wait_is_over: threading.Event | None
 
     A wait's fetch keeps nobody waiting, so it gets more time. It is stopped when ``wait_is_over`` is set.
     """
-    # Imported late, since few claims fetch.
-    from synapse_git.client import base_versions
-    from synapse_git.landing.destinations import network
-    from synapse_git.landing.model import steps
-    from synapse_git.repo import mainlines, prefetches, ref_lists
-
     here = context.checkout.outer
     base = base_versions.find(here)
     if not base or not base.remote:
@@ -117,8 +115,6 @@ def while_waiting(context: Context, paths: Sequence[str], wait_s: float | None) 
 
 def _advise_pull(context: Context, paths: Sequence[str]) -> None:
     """Print the command that pulls, since another machine may have seen the merge before any fetch here."""
-    from synapse_git.client import base_versions  # slow to load
-
     with suppress(SynapseError):
         base = base_versions.find(context.checkout.outer)
         # If a fetch has brought the merge, `newer_versions` names the files and the command.

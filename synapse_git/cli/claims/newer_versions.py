@@ -20,6 +20,10 @@ from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
+lazy from synapse_git.client import base_versions
+lazy from synapse_git.merging.outlines import ranges
+lazy from synapse_git.repo import commit_lists
+lazy from synapse_git.repo.git_objects import GitObjects
 
 _SHOWN_BRANCHES = 3
 # How far back HEAD is searched for a colleague's commits.
@@ -66,8 +70,6 @@ def mention(
 
 
 def _base_note(here: Checkout, claimed: Sequence[str]) -> str:
-    from synapse_git.client import base_versions  # slow to load
-
     return base_versions.note(here, claimed)
 
 
@@ -96,9 +98,6 @@ def _newer_branches(env: Mapping[str, str], here: Checkout, claimed: Sequence[st
     branches = reply.document["branches"]
     if not branches:
         return []
-    # Imported late, so that `synapse-git claim` starts faster.
-    from synapse_git.repo import commit_lists
-
     own_commits = set(commit_lists.ids(here.root, "HEAD", limit=_RECENT_COMMITS, missing="skip"))
     scope = set(claimed)
     newer = []
@@ -117,10 +116,6 @@ def _has_edits(here: Checkout, branch: _Branch, path: str) -> bool:
     After a squash merge, this checkout may never see the branch's commits. The colleague's machine still reports the
     branch as unmerged, until she fetches.
     """
-    from synapse_git.client import base_versions  # slow to load
-    from synapse_git.merging.outlines import ranges
-    from synapse_git.repo.git_objects import GitObjects
-
     edits, base = branch.get("edits", {}).get(path), base_versions.find(here)
     tips = [refs.head(here.git_dir), base.ref.commit] if base else [refs.head(here.git_dir)]
     with closing(GitObjects(here.common_dir)) as objects:

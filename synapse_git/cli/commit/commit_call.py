@@ -9,6 +9,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from typing import NamedTuple
+lazy import tempfile
 
 from synapse_git.base import content_kinds, texts
 from synapse_git.base.constants import PIPED_MESSAGE
@@ -102,8 +103,6 @@ def rereadable(options: Sequence[str]) -> Iterator[Sequence[str]]:
     if piped is None:
         yield options
         return
-    import tempfile  # most commits start sooner without it
-
     with tempfile.NamedTemporaryFile(prefix=PIPED_MESSAGE) as file:
         file.write(piped)
         file.flush()

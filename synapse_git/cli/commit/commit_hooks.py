@@ -14,6 +14,7 @@ from synapse_git.cli.common.context import Context
 from synapse_git.history.lines.writers import Chosen
 from synapse_git.repo import project_hooks
 from synapse_git.repo.checkout import Checkout
+lazy from synapse_git.isolation.hooks import pre_commit
 
 _MOST_LEFT_OUT = 8
 _FAILED = "git commit failed. Nothing was committed, and the index is unchanged"
@@ -27,8 +28,6 @@ def run_in_copy(context: Context, commit: StagedCommit) -> HookResult | None:
     here = _checkout(commit.work)
     if not _has_hook(here, commit.env):
         return None
-    from synapse_git.isolation.hooks import pre_commit  # slow to load
-
     return pre_commit.run(here, commit, progress_line.shown(context.env), _note)
 
 

@@ -4,6 +4,8 @@ import os
 import sys
 from collections.abc import Mapping, Sequence
 
+lazy from rich.cells import cell_len, split_graphemes
+
 GAP = "  "
 _WIDTH_OF_A_PIPE = 100
 
@@ -21,8 +23,6 @@ def output_width() -> int:
 def width_of(text: str) -> int:
     if text.isascii():
         return len(text)
-    from rich.cells import cell_len  # slow to load
-
     return cell_len(text)
 
 
@@ -33,8 +33,6 @@ def cut(text: str, width: int, *, keep_end: bool = False) -> str:
     """
     if width_of(text) <= width:
         return text
-    from rich.cells import split_graphemes
-
     # Cut only between graphemes, so that an accent stays on its letter and a joined emoji stays whole.
     graphemes, _ = split_graphemes(text)
     kept, room = "", width - 1

@@ -4,8 +4,10 @@ import subprocess
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
+lazy from difflib import SequenceMatcher
 
 import click
+lazy from click.shell_completion import CompletionItem
 
 from synapse_git.base import durations
 from synapse_git.base.errors import CheckoutError, Refused, SynapseError, UsageError
@@ -50,8 +52,6 @@ def either(argument: str | None, option: str | None, what: str) -> str:
 
 def complete_files(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[Any]:  # noqa: ARG001 - click's
     """Have the shell complete names of files."""
-    from click.shell_completion import CompletionItem
-
     return [CompletionItem(incomplete, type="file")]
 
 
@@ -126,8 +126,6 @@ def _with_near_options(error: click.NoSuchOption) -> click.NoSuchOption:
 
     click counts the dashes when it compares names, and so would suggest ``--json`` for ``--reason``.
     """
-    from difflib import SequenceMatcher
-
     typed = error.option_name.lstrip("-")
     near = []
     for option in error.possibilities or ():

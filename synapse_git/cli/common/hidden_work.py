@@ -13,6 +13,7 @@ from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.repo.project_hooks import LONGEST_HOOKS_S
+lazy from synapse_git.repo import running_hooks
 
 # Agents' commands mostly time out after two minutes.
 _PATIENCE_S = 90.0
@@ -37,8 +38,6 @@ def wait_until_back(context: Context, work: Work, since: float = 0.0) -> None:
 
 
 def _wait_for_hooks(work: Work, removed_at: float, deadline: float) -> None:
-    from synapse_git.repo import running_hooks  # slow to load
-
     root, git_dir = work.tree.root, work.tree.git_dir
 
     def are_running() -> bool:

@@ -6,12 +6,15 @@ import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any, TextIO
+lazy from urllib.parse import unquote
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import MAXIMUM_TTL_SECONDS, MINIMUM_TTL_SECONDS
 from synapse_git.base.errors import EXIT_USAGE, Refused, SynapseError
 from synapse_git.cli.common import path_display
 from synapse_git.client.claim_document import Claim, ClaimScope, TaskDocument
+lazy from synapse_git.agents import agent_names, ended_holders
+lazy from synapse_git.cli.common import columns
 
 _NAMED = 5
 
@@ -99,8 +102,6 @@ def claims_table(claims: Sequence[Claim], where: Callable[[Claim], str], now: fl
     ]
     headings = ("TASK", "AGENT", "PATHS", "UNTIL", "WHERE", "NOTE")
     if width:
-        from synapse_git.cli.common import columns  # `claim` starts sooner without it
-
         cells = [dict(zip(headings, row, strict=True)) for row in (headings, *rows)]
         widths = columns.fit(cells, headings, {"PATHS": 24, "WHERE": 12, "NOTE": 16}, width)
         rows = [tuple(columns.cut(row[name], widths[name]) for name in headings) for row in cells[1:]]
@@ -120,8 +121,6 @@ def error(error: SynapseError, *, json: bool) -> None:
     if json:
         structure(error.problem if isinstance(error, Refused) else problem(reason, str(error)))
     elif isinstance(error, Refused):
-        from synapse_git.agents import agent_names, ended_holders  # commands start sooner without it
-
         ended = ended_holders.advice(os.environ, error.problem, for_agent=agent_names.within_agent(os.environ))
         message("\n".join([*texts.refusal(error.problem), *ended]))
     else:
@@ -195,8 +194,6 @@ def warn_unknown(headers: Mapping[str, str], to: str) -> None:
     """Warn that the recipient ``to`` may be mistyped, if the hub's response says that it knows no such agent."""
     near = headers.get("synapse-unmet")
     if near is not None:
-        from urllib.parse import unquote
-
         meant = ""
         if near != "*":  # otherwise the hub has found no similar names
             similar_names = [texts.safe(unquote(name)) for name in near.split(",")]

@@ -7,6 +7,7 @@ import subprocess
 import sys
 from collections.abc import Mapping
 from contextlib import suppress
+lazy import shutil
 
 from synapse_git.changes.uncommitted import patches
 from synapse_git.cli.common import output
@@ -29,8 +30,6 @@ def uses_color(root: str, env: Mapping[str, str]) -> bool:
 def patch_options(root: str, env: Mapping[str, str], *, stat: bool) -> list[str]:
     """Return the options of `git diff-tree` that produce the content for `show`. Raises: CheckoutError."""
     if stat:
-        import shutil  # slow to load
-
         options = [f"--stat={shutil.get_terminal_size().columns}", "--compact-summary"]
     else:
         options = [*(patches.TO_READ if sys.stdout.isatty() else patches.TO_APPLY)]
@@ -52,8 +51,6 @@ def is_installed(pager: str, env: Mapping[str, str]) -> bool:
 
     Assume that it does if the command begins with a variable, a quote or other shell syntax.
     """
-    import shutil  # slow to load, and not needed in a pipe
-
     program = pager.partition(" ")[0]
     if not re.fullmatch(r"[\w./-]*", program):
         return True

@@ -16,6 +16,7 @@ from synapse_git.cli.common.context import Context
 from synapse_git.client.worktree_registry import WorktreeRegistry
 from synapse_git.repo import checkout, config_places, git, git_config
 from synapse_git.repo.checkout import Checkout
+lazy from synapse_hooks.git import hook_files, install
 
 GUARD = "guard"
 """The name under which the hub records that a worktree has our Git hooks."""
@@ -58,8 +59,6 @@ class Hooks(NamedTuple):
 
 def hooks(root: str, env: Mapping[str, str]) -> Hooks:
     """Return the state of our Git hooks in the checkout at ``root``."""
-    from synapse_hooks.git import install
-
     try:
         status = install.status(root, env)
     except SynapseError as error:
@@ -72,8 +71,6 @@ def is_guarded_in_place(here: Checkout) -> bool:
 
     This check starts no process. `hooks` also covers the other ways of installing them.
     """
-    from synapse_hooks.git import hook_files
-
     if "core.hookspath" in here.settings:
         return False
     # These are the hooks that the guard cannot work without.
@@ -93,8 +90,6 @@ def hooks_of(roots: Iterable[str], env: Mapping[str, str]) -> dict[str, Hooks]:
 def restore_guard(context: Context, here: Checkout) -> None:
     """Put the hooks back where another tool has displaced them, and say so."""
     if displaced := here.displaced():
-        from synapse_hooks.git import install
-
         try:
             install.install(here.outer.root, context.env)
             # Installing may have changed core.hooksPath.

@@ -5,16 +5,14 @@ A writer is an agent or the user.
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from synapse_git.base import texts
 from synapse_git.changes.uncommitted.checkout_work import FileWork, names_of, written_by
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.history.lines.writers import NOBODY
-
-if TYPE_CHECKING:
-    from synapse_git.changes.separability.cuts import Dependency
+lazy from synapse_git.changes.separability.cuts import Dependency
 
 
 class DependencyGroup(NamedTuple):

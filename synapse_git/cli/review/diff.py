@@ -20,6 +20,8 @@ from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import apply_viewpoint
 from synapse_git.cli.review.wanted_files import WantedFiles
+lazy from synapse_git.changes.commit import planning as commit_plan
+lazy from synapse_git.cli.review import diff_branch, diff_new, diff_turn
 
 
 @click.command(cls=work_access.WriterCommand)
@@ -64,16 +66,10 @@ def diff(
             writer, named_turns, paths, _ = turn_access.split_operands(context, work, writer, paths, turn_words)
         turn_access.check_choice(writer, {"--new": new, "--last": last, "--turn": named_turns, "--branch": branch})
         if branch:
-            from synapse_git.cli.review import diff_branch  # slow to load
-
             diff_branch.show_branch(context, work, writer, paths, stat=stat)
         elif new:
-            from synapse_git.cli.review import diff_new  # slow to load
-
             diff_new.show_new(context, work, writer, paths, stat=stat)
         elif last or named_turns:
-            from synapse_git.cli.review import diff_turn  # slow to load
-
             diff_turn.show_turns(context, work, writer, named_turns, paths, stat=stat)
         else:
             _show_uncommitted(context, work, writer, paths, stat=stat)
@@ -164,8 +160,6 @@ def _mention_replaced(work: Work, writer: str, pathspecs: Sequence[str]) -> None
 
 def _mention_dependencies(context: Context, work: Work, writer: str, pathspecs: Sequence[str]) -> None:
     """Print a note if the user has corrected the writer's lines, or if the diff depends on other writers' changes."""
-    from synapse_git.changes.commit import planning as commit_plan  # slow to load
-
     # If an agent runs the command, count the user's edits of the writer's lines ("corrections") as the writer's.
     work_access.take_corrections(context, work, [writer])
     dependencies = commit_plan.missing(work, [writer], pathspecs)

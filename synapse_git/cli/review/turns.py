@@ -29,6 +29,8 @@ from synapse_git.history.storage.turns import Turn
 from synapse_git.repo import guard_settings
 from synapse_git.views import happenings
 from synapse_git.views.reader import Reader
+lazy from synapse_git.changes.undo_stack import place_turns
+lazy from synapse_git.cli.review import line_ranges
 
 _DEFAULT_LIMIT = 20
 _PROMPT_WIDTH = 36
@@ -185,9 +187,6 @@ def _exists(context: Context, place: str) -> bool:
 
 def _turns_that_changed(context: Context, work: Work, recorded: Sequence[Turn], paths: Sequence[str]) -> list[Turn]:
     """Return the turns among ``recorded`` that changed ``paths``, which may have line numbers such as ``a.py:30``."""
-    from synapse_git.changes.undo_stack import place_turns  # slow to load
-    from synapse_git.cli.review import line_ranges
-
     work_access.refresh_for_reading(context, work)
     target_work, pathspecs, ranges = line_ranges.parse_for_turns(context, work, paths, recorded)
     if ranges and target_work is not work:

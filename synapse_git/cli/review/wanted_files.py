@@ -9,6 +9,7 @@ from synapse_git.changes.uncommitted.checkout_work import Work, matches
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.repo import git
+lazy from synapse_git.history.storage.secret_names import is_named_like_secret
 
 
 class WantedFiles:
@@ -69,9 +70,6 @@ class WantedFiles:
             output.message(f"Left out (untracked, and named like a secret): {output.listed(sorted(self._secret))}")
 
     def _is_untracked_secret(self, root: str, path: str) -> bool:
-        # Slow to load, and the user's own `diff` does not need it.
-        from synapse_git.history.storage.secret_names import is_named_like_secret
-
         if not is_named_like_secret(path):
             return False
         with_tree = [f"--with-tree={self._commit}"] if self._commit else []

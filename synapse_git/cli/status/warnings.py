@@ -18,6 +18,9 @@ from synapse_git.repo import checkout, guard_settings, orphaned_worktrees, team_
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views import backlog, marks
 from synapse_git.views.reader import Reader
+lazy from synapse_git.history.storage import damage, upkeep
+lazy from synapse_git.history.storage.store import FileSet, HistoryError, Store
+lazy from synapse_hooks.agents import install
 
 _MAX_LOSSES = 5
 
@@ -90,8 +93,6 @@ def _add_untrusted_hooks(warnings: Warnings, here: Checkout, env: Mapping[str, s
     names = [name for name, program in PROGRAMS.items() if program.trust_file and os.path.isdir(program.directory(env))]
     if not names:
         return
-    from synapse_hooks.agents import install  # slow to load
-
     # Codex has an option that runs hooks even without that trust. Only a hook records a session's location (`places`),
     # so a live session with a location proves that the hooks run.
     hooked = [program_of(actor.name) for actor in agent_names.sessions(env) if actor.places and not actor.is_over()]
@@ -108,9 +109,6 @@ def _add_history(warnings: Warnings, here: Checkout, env: Mapping[str, str], rea
     folder = location.folder(env, here.outer.common_dir)
     if not location.exists(folder):
         return
-    from synapse_git.history.storage import damage, upkeep
-    from synapse_git.history.storage.store import FileSet, HistoryError, Store
-
     try:
         with closing(Store(folder)) as store:
             lost = backlog.unseen_losses(env, store)

@@ -7,6 +7,7 @@ import os
 import subprocess
 import sys
 from urllib.parse import parse_qs, quote, urlsplit
+lazy import webbrowser
 
 import click
 
@@ -46,8 +47,6 @@ def web(context: Context, no_browser: bool, read_only: bool) -> None:
     if wants_browser and hides_secret:
         is_open = _open_silently(context, _new_link(context, may_act=True))
     elif wants_browser:
-        import webbrowser
-
         is_open = webbrowser.open(url)
     if hides_secret and is_open:
         output.message("The page is open in your browser. The link above is read-only, since the agent reads it.")

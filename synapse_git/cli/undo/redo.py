@@ -32,6 +32,7 @@ from synapse_git.cli.undo.undo_call import UndoCall, warning_if_broken_off
 from synapse_git.cli.undo.undo_questions import Declined
 from synapse_git.cli.undo.undo_report import limited
 from synapse_git.history.storage import versions
+lazy from synapse_git.changes.undo_stack import redo_order
 
 _MAX_ADVISED_COMMANDS = 2
 
@@ -286,8 +287,6 @@ def _about_turns_in_the_way(
     context: Context, work: Work, undo: StandingUndo, redone: Redone, typed: CommandLine
 ) -> list[str]:
     """Return lines that name the later turns which block the redo, and say how to undo those turns first."""
-    from synapse_git.changes.undo_stack import redo_order  # slow to load
-
     asked = UndoRequest("", work_access.acting_agent(context), dry_run="--dry-run" in typed.words)
     lines = []
     for turn in redo_order.blocking_turns(work, undo, {file.path for file in redone.blocked}):

@@ -17,8 +17,10 @@ from bisect import bisect_right
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import accumulate, pairwise
 from typing import NamedTuple
+lazy from difflib import SequenceMatcher
 
 from synapse_git.history.lines import diff_window
+lazy from synapse_git.base.libgit2 import pygit2
 
 _LAYOUT = b" \t\r\n\f\v,;"
 _QUOTES = bytes.maketrans(b"'", b'"')
@@ -121,8 +123,6 @@ def hunks(old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk]:
     """
     if not old or not new:
         return [Hunk(0, len(old), list(new))] if old or new else []
-    from synapse_git.base.libgit2 import pygit2  # slow to load, and most commands only read the history
-
     option = pygit2.enums.DiffOption
     flags = option.FORCE_TEXT | option.PATIENCE | option.INDENT_HEURISTIC
     old, new, offset = diff_window.around_change(old, new)
@@ -303,8 +303,6 @@ def similar_pairs(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[
 
     Unlike in `edited_pairs`, the lines may have changed their order.
     """
-    from difflib import SequenceMatcher  # slow to load, and most commands only read the history
-
     unpaired = [index for index, line in enumerate(new) if is_significant(line)]
     # To limit the work, compare each old line with at most `window` of the unpaired new lines.
     window = max(1, _MAX_COMPARISONS // max(1, len(old)))

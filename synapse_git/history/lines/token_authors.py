@@ -12,6 +12,7 @@ This module does no I/O.
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
+lazy from difflib import SequenceMatcher
 
 from synapse_git.history.lines import code_items
 from synapse_git.history.lines.code_items import Item, Token
@@ -159,8 +160,6 @@ def list_start(string: bytes) -> bytes:
 
 def compared(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[bool, slice, slice]]:
     """Diff two lists. For each stretch, yield whether it is equal, its slice of ``old``, and its slice of ``new``."""
-    from difflib import SequenceMatcher  # slow to load
-
     # If the lists are equal, if one is empty, or if they are too long to diff, they are a single stretch.
     if old == new or not 0 < len(old) * len(new) <= _MAX_COMPARED_PAIRS:
         yield old == new, slice(0, len(old)), slice(0, len(new))

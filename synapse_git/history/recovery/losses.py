@@ -16,6 +16,7 @@ from synapse_git.history.recovery.loss_ids import LossId
 from synapse_git.history.storage.records import Copy
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.repo.git_objects import GITLINK
+lazy from synapse_git.history.storage import versions
 
 # How long `status` shows a loss. A loss that the user caused was probably intended, so it is shown for less time.
 _SHOWN_S = 86_400.0
@@ -132,9 +133,6 @@ def recent(store: Store) -> list[Loss]:
 
 def still_open(store: Store, loss: Loss) -> Loss:
     """Return ``loss`` without the entries whose changes are back by now, or have since left the stash."""
-    # Imported here so that `status` starts faster.
-    from synapse_git.history.storage import versions
-
     wanted = {stored.id for stored in loss.entries}
     was_lost = bool(loss.entries[0].entry.victims)
     entries = []

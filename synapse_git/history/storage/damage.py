@@ -6,6 +6,7 @@ The damaged database and its copies of files are "set aside": they stay in the f
 import os
 import sqlite3
 from contextlib import suppress
+lazy import shutil
 
 from synapse_git.base import files, texts
 from synapse_git.history.storage import location
@@ -43,8 +44,6 @@ def set_aside_at(folder: str) -> float:
 
 def erase(folder: str) -> None:
     """Delete the history that was set aside in ``folder``. Raises: OSError."""
-    import shutil  # slow to import
-
     with suppress(FileNotFoundError):
         shutil.rmtree(f"{folder}/{location.DAMAGED_OBJECTS}")
     for suffix in _DATABASE_SUFFIXES:

@@ -2,6 +2,7 @@
 
 from contextlib import suppress
 from typing import Any
+lazy import tomllib
 
 from synapse_git.base import nested_values
 from synapse_git.isolation.files import mirror
@@ -11,9 +12,6 @@ def read(path: str) -> dict[str, Any]:
     """Parse a TOML file. Return an empty table if it is missing or invalid: the tool itself reports an invalid file."""
     with suppress(OSError, ValueError):
         text = mirror.read(path).decode("utf-8-sig")
-        # Import late, because tomllib is slow to load and most users have no such file.
-        import tomllib
-
         return tomllib.loads(text)
     return {}
 

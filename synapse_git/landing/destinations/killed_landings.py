@@ -10,6 +10,8 @@ from synapse_git.base import files
 from synapse_git.base.constants import LANDING_JOURNAL, LANDING_TRANSACTION
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import checkout
+lazy from synapse_git.landing.destinations import half_moves
+lazy from synapse_git.landing.model import state
 
 
 def has_journal(git_dir: str) -> bool:
@@ -26,9 +28,6 @@ def resolve_around(directory: str, env: Mapping[str, str]) -> str:
     root = checkout.root_around(directory)
     if not root or not has_leftovers(checkout.at(root)):
         return ""
-    from synapse_git.landing.destinations import half_moves
-    from synapse_git.landing.model import state
-
     try:
         # If the lock is held, the landing is still running. This command may even be running in one of its hooks.
         if files.is_locked(state.folder(checkout.find(root, env))):

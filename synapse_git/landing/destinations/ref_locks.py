@@ -16,6 +16,7 @@ from synapse_git.base.constants import LANDING_TRANSACTION
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.versioned_files import Format
 from synapse_git.repo import checkout
+lazy from synapse_git.repo import git_locks
 
 PATIENCE_S = 10.0
 
@@ -55,8 +56,6 @@ def _try_to_remove(root: str) -> bool:
     match _FORMAT.read(record):
         case {"ref": str(ref), "new": str(new)} if ref.startswith("refs/heads/") and ".." not in ref:
             for lock in _matching_locks(git_dir, ref, new, files.written_at(record)):
-                from synapse_git.repo import git_locks  # loads psutil
-
                 # Somebody's `git pull` may be moving the same ref to the same commit, and its lock would match too.
                 # Keep the lock, and keep the record for a later attempt.
                 if git_locks.may_be_held(lock, checkout.shared(git_dir), root):

@@ -7,7 +7,7 @@ such a name.
 import os
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Literal, NamedTuple
+from typing import Literal, NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
@@ -16,9 +16,8 @@ from synapse_git.merging import merged_branches
 from synapse_git.repo import checkout, commit_lists, git, ref_lists, reflogs, refs
 from synapse_git.repo.branch_refs import FETCHED, LOCAL, Ref
 from synapse_git.repo.checkout import Checkout
-
-if TYPE_CHECKING:
-    from synapse_git.merging.inherited_commits import UnmergedCommit
+lazy from synapse_git.merging import inherited_commits
+lazy from synapse_git.merging.inherited_commits import UnmergedCommit
 
 
 class Branch(NamedTuple):
@@ -162,8 +161,6 @@ def unmerged(here: Checkout, branch: Branch, main: Branch) -> list[UnmergedCommi
 
     The list includes commits that the branch has inherited from other unmerged branches.
     """
-    from synapse_git.merging import inherited_commits  # `status` starts sooner without it
-
     return inherited_commits.unmerged(here.common_dir, branch.ref, branch.commit, main.ref, main.commit)
 
 

@@ -6,14 +6,11 @@ and stores the answer in a file. All code that lists the branches reads that fil
 
 import os
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from synapse_git.base import files, repo_paths
 from synapse_git.landing.model import state
 from synapse_git.repo import checkout, git
-
-if TYPE_CHECKING:
-    from synapse_git.client.caller import Caller
+lazy from synapse_git.client.caller import Caller
 
 _MAX_BYTES = 16_384
 

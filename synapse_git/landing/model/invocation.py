@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 from synapse_git.base import texts
 from synapse_git.base.errors import UsageError
@@ -11,9 +11,7 @@ from synapse_git.client.worktree_registry import WorktreeRegistry
 from synapse_git.landing.model.outcome import LandResult
 from synapse_git.repo import checkout, settings
 from synapse_git.repo.checkout import Checkout
-
-if TYPE_CHECKING:
-    from synapse_git.client.caller import Caller
+lazy from synapse_git.client.caller import Caller
 
 Progress = Callable[[float, str], None]
 """A callback that is called periodically with the elapsed seconds and the last line of output."""

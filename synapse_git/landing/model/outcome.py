@@ -3,11 +3,9 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from synapse_git.landing.model.set_aside import SetAsideFiles
-    from synapse_git.merging.inherited_commits import UnmergedCommit
+lazy from synapse_git.landing.model.set_aside import SetAsideFiles
+lazy from synapse_git.merging.inherited_commits import UnmergedCommit
 
 
 class Status(StrEnum):

@@ -4,7 +4,7 @@ import os
 import time
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base import texts
@@ -12,9 +12,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.base.versioned_files import Format
 from synapse_git.landing.model import branches, state
 from synapse_git.repo.checkout import Checkout
-
-if TYPE_CHECKING:
-    from synapse_git.landing.model.outcome import LandResult
+lazy from synapse_git.landing.model.outcome import LandResult, Status
 
 _FORMAT = Format(version=1, max_bytes=4 << 20)
 _MAX_RESULTS = 200
@@ -72,8 +70,6 @@ def record(common_dir: str, outcome: LandResult, *, by_pr: bool = False) -> None
 
     Errors are ignored, because the landing is already over.
     """
-    from synapse_git.landing.model.outcome import Status  # commands that only read start faster without it
-
     if outcome.status in (Status.ALREADY, Status.SKIPPED):
         return
     failure = outcome.failure.detail[:_MAX_DETAIL_CHARACTERS] if outcome.failure else ""

@@ -13,6 +13,8 @@ import tempfile
 from collections.abc import Collection, Mapping, Sequence
 from typing import IO, NamedTuple
 
+lazy from click import unstyle
+
 from synapse_git.base import texts
 from synapse_git.base.interruptions import uninterrupted
 from synapse_git.repo import git, hook_forwarding
@@ -114,8 +116,6 @@ def without_location(env: Mapping[str, str]) -> dict[str, str]:
 
 def last_lines(file: IO[bytes]) -> list[str]:
     """Return the last lines of a program's output. Keep the layout, but remove colours and terminal control codes."""
-    from click import unstyle
-
     file.seek(max(0, file.seek(0, 2) - _TAIL_BYTES))
     lines = unstyle(file.read().decode("utf-8", "replace")).expandtabs().splitlines()
     non_blank = [number for number, line in enumerate(lines) if line.strip()][-_TAIL_LINES:]

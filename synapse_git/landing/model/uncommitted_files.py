@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping
 from synapse_git.base import files, repo_paths
 from synapse_git.merging import worktree_changes
 from synapse_git.repo import git
+lazy from synapse_git.history.storage import selection
 
 _PATHS_PER_CALL = 500
 _STATUS = ("status", "--porcelain", "-z", "--no-renames", "--untracked-files=all", "--ignore-submodules=all")
@@ -19,8 +20,6 @@ def changed_paths(root: str, leftovers: Mapping[str, int]) -> list[str]:
     """
 
     def is_work(path: str) -> bool:
-        from synapse_git.history.storage import selection  # most worktrees have no untracked file
-
         return not selection.is_compiled(path) and leftovers.get(path) != _mtime_ns(root, path)
 
     # `mode` is None for an untracked file.

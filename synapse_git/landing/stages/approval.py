@@ -24,6 +24,8 @@ from synapse_git.landing.stages.destination import Destinations
 from synapse_git.landing.stages.people import people_in
 from synapse_git.merging.inherited_commits import UnmergedCommit
 from synapse_git.repo import commit_lists
+lazy from synapse_git.history import opening
+lazy from synapse_git.landing.stages import certain_failures
 
 
 @contextmanager
@@ -32,8 +34,6 @@ def applicant(invocation: LandContext) -> Iterator[permission.Applicant]:
 
     The edit history stays open during the block.
     """
-    from synapse_git.history import opening  # slow to load, and only agents need it
-
     caller, here = invocation.caller, invocation.checkout
 
     def works_in(root: str) -> bool:
@@ -139,8 +139,6 @@ class LandingApproval:
 
     def _check_can_land(self, branch: Branch, main: Branch) -> None:
         """Raise NotLanded if the landing would fail even with an approval."""
-        from synapse_git.landing.stages import certain_failures  # loads pygit2
-
         if self._request.pull_request:
             certain_failures.check_pull_request(self._invocation, branch, main)
         else:

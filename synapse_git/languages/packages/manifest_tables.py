@@ -4,13 +4,10 @@
 """
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
+lazy from xml.etree.ElementTree import Element
 
 from synapse_git.languages import documents
 from synapse_git.languages.imports.manifests import table
-
-if TYPE_CHECKING:
-    from xml.etree.ElementTree import Element
 
 # Maven's sections for plugins and for versions. Code cannot import the dependencies that they list.
 _NOT_IMPORTABLE = ("build", "dependencyManagement")

@@ -13,6 +13,10 @@ import sys
 import time
 from contextlib import ExitStack, asynccontextmanager, closing, suppress
 
+lazy import aetcd
+lazy from synapse_channel.core import journal, persistence, state_models
+lazy from websockets.asyncio.client import connect
+
 from tests.bench.wire import Connection, Enrolment, Refused, forwarding_headers
 from tests.hub.team.hosts import NAMESPACE, free_port, origin, start_team
 from tests.support.waiting import until
@@ -114,8 +118,6 @@ class Etcd(System):
 
     @asynccontextmanager
     async def client(self, _route, number):
-        import aetcd
-
         async with aetcd.Client("127.0.0.1", self._port, options={"grpc.enable_http_proxy": 0}) as etcd:
             lease, holder, operations = await etcd.lease(3600), f"agent-{number}".encode(), etcd.transactions
 
@@ -137,8 +139,6 @@ class Channel(System):
 
     async def hold(self, live):
         """Restart the server on a journal that already has the claims. Requesting thousands would take many minutes."""
-        from synapse_channel.core import journal, persistence, state_models
-
         self._servers.close()
         self._port, database, now = free_port(), self.box.home / f"{live}.db", time.time()
         with closing(persistence.EventStore(database)) as store:
@@ -154,8 +154,6 @@ class Channel(System):
 
     @asynccontextmanager
     async def client(self, _route, number):
-        from websockets.asyncio.client import connect
-
         plain = dict.fromkeys(("proxy", "compression", "max_queue", "max_size", "ping_interval"))
         sender = f"agent-{number}-{time.monotonic_ns()}"
         async with connect(f"ws://127.0.0.1:{self._port}", **plain) as session:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import psutil
 import pytest
+lazy from mcp import Client, StdioServerParameters, stdio_client
 
 from synapse_git.cli.claims.mcp_advice import reword
 from synapse_git.cli.claims.mcp_transport import MAX_LINE_BYTES
@@ -20,8 +21,6 @@ from tests.support.waiting import until
 
 def test_an_agent_without_hooks_claims_and_sends_messages_through_tools(box: Box, repo: Path) -> None:
     """The agent gets its own name, and cannot claim Ana's file. The user may commit a file that it has claimed."""
-    from mcp import Client, StdioServerParameters, stdio_client
-
     box.done("synapse-git", "claim", "src/b.py", "-t", "rework", agent="ana")
     said = dict[str, str]()
 
@@ -60,8 +59,6 @@ def test_an_agent_without_hooks_claims_and_sends_messages_through_tools(box: Box
 @asynccontextmanager
 async def tools(box, *options):
     """Yields a function that calls a tool, and returns whether that worked and its text."""
-    from mcp import Client, StdioServerParameters, stdio_client
-
     program = str(PROGRAMS / "synapse-git")
     server = StdioServerParameters(command=program, args=["mcp", *options], env=box.env, cwd=box.cwd)
     async with Client(stdio_client(server)) as client:

@@ -8,6 +8,7 @@ from synapse_hub.journal.sqlite_store import StoreError
 from tests.hub.team.hosts import PROMPTLY_S, Host, origin, start_team
 from tests.support import postgres
 from tests.support.waiting import until
+lazy from synapse_hub.journal.postgres_store import Database
 
 pytestmark = pytest.mark.skipif(bool(postgres.MISSING), reason=postgres.MISSING)
 needs_pooler = pytest.mark.skipif(not postgres.POOLER, reason="PgBouncer is not installed: apt install pgbouncer")
@@ -15,8 +16,6 @@ OTHERS = "FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg
 
 
 def connected(url):
-    from synapse_hub.journal.postgres_store import Database
-
     return closing(Database(url))
 
 

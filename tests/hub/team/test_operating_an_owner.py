@@ -21,6 +21,7 @@ from tests.hub.services import FakeClock, running, take
 from tests.hub.team.hosts import NAMESPACE, Host, free_port, invite, join, origin
 from tests.support.console_examples import OWNER, matches, steps_of
 from tests.support.waiting import until
+lazy from synapse_hub.journal.postgres_store import Database
 
 RECONNECTED_S = 45
 
@@ -92,8 +93,6 @@ def go_on_from_the_database(server, member):
 
 
 def empty(url):
-    from synapse_hub.journal.postgres_store import Database
-
     with closing(Database(url)) as database:
         database.run("DROP TABLE synapse_events, synapse_snapshots, synapse_leader, synapse_files, synapse_hubs")
 

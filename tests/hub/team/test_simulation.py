@@ -9,6 +9,7 @@ from typing import Any
 import msgspec
 import pytest
 
+from synapse_git.base import constants
 from synapse_git.base.constants import CLOCK_DRIFT_SHARE, LEASE_CACHE_SECONDS
 from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.core.commands import ReleaseClaim, TaskCommand
@@ -227,8 +228,6 @@ def test_the_simulation_detects_each_removed_safeguard(kind: type[World]) -> Non
 
 
 def test_the_time_limits_satisfy_the_protocols_assumptions() -> None:
-    from synapse_git.base import constants
-
     window = constants.DEFAULT_MESSAGE_AUTH_WINDOW_SECONDS + 2 * constants.DEFAULT_MESSAGE_AUTH_FUTURE_SKEW_SECONDS
     assert window < constants.IN_FLIGHT_SECONDS
     assert LEASE_CACHE_SECONDS < constants.REVOCATION_SECONDS

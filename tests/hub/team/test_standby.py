@@ -10,6 +10,7 @@ from synapse_git.base import hub_process
 from tests.faults.scale import long_only
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, edits_of, free_port, invite, join, origin, switch
 from tests.support.waiting import until
+lazy from synapse_hub.journal.postgres_store import Database
 
 
 @pytest.fixture
@@ -78,7 +79,6 @@ def test_a_member_learns_of_a_new_standby_at_once(tmp_path, leader, database):
 
 def test_tables_of_a_newer_format_are_refused_and_left_alone(tmp_path, leader, database):
     """Both a hub that starts on them and a hub that is to become a standby refuse them."""
-    from synapse_hub.journal.postgres_store import Database
 
     def contents():
         tables = ("events", "snapshots", "leader", "files", "hubs")

@@ -8,14 +8,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-from synapse_git.base import context_values
-
 _cache = ContextVar[dict[str, str]]("real directories")
 
 
 @contextmanager
 def cached() -> Iterator[None]:
-    with context_values.using(_cache, {}):
+    with _cache.set({}):
         yield
 
 

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 from contextvars import ContextVar
 
-from synapse_git.base import context_values, processes
+from synapse_git.base import processes
 
 log = logging.getLogger("synapse_hub")
 
@@ -100,9 +100,9 @@ def _exists(pid: int) -> bool:
 _current: ContextVar[Receipt | None] = ContextVar("receipt", default=None)
 
 
-def using(receipt: Receipt) -> AbstractContextManager[None]:
+def using(receipt: Receipt) -> AbstractContextManager[object]:
     """Make ``receipt`` the `current` one of this thread."""
-    return context_values.using(_current, receipt)
+    return _current.set(receipt)
 
 
 def current() -> Receipt:

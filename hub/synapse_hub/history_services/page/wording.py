@@ -15,6 +15,7 @@ from synapse_git.changes.undo_stack.ways_on import UndoOption, UndoOptions
 from synapse_git.history.lines.writers import YOU
 from synapse_git.protocol.actions import ActionReply
 from synapse_hub.history_services.page.targets import UndoTarget
+lazy from synapse_git.changes.separability import unchecked
 
 _MAX_REASONS = 6
 _MAX_LINES_AT_STAKE = 12
@@ -120,8 +121,6 @@ def _remarks(target: UndoTarget, request: UndoRequest, outcome: UndoResult) -> l
     if any(file.committed for file in outcome.done):
         remarks.append("No commit was changed. The undo is an uncommitted change.")
     if outcome.unchecked:
-        from synapse_git.changes.separability import unchecked  # slow to load
-
         remarks.append(f"Note: {unchecked.note(outcome.unchecked)}")
     for root in target.other_roots:
         remarks.append(f"The turn has also changed files in {repo_paths.show(root)}. “Undo the rest” takes those.")

@@ -5,7 +5,6 @@ The line is analysed before it runs, so some words and paths are unknown. Start 
 
 import os
 from collections.abc import Mapping
-from types import MappingProxyType
 from typing import Literal, NamedTuple
 
 from synapse_git.base import repo_paths
@@ -86,7 +85,7 @@ class ShellCommand(NamedTuple):
     directory: str
     changes: tuple[FileChange, ...] = ()
     patterns: frozenset[str] = frozenset()
-    env: Mapping[str, str | None] = MappingProxyType({})
+    env: Mapping[str, str | None] = frozendict()
     new_checkouts: tuple[str, ...] = ()
     input: tuple[str, ...] = ()
     order: Order = Order()

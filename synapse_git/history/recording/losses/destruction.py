@@ -6,6 +6,7 @@ from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.recording.drafts import recorded_content
 from synapse_git.history.storage.blobs import Blobs
 from synapse_git.history.storage.file_owners import content_of
+lazy from synapse_git.repo import running_hooks
 
 # `git stash` resets the files within this time after it has made its entry.
 _STASH_S = 2.0
@@ -16,8 +17,6 @@ def is_discard(reading: Reading, tree: WorkingTree) -> bool:
 
     A move of HEAD does not count. Nor does a stash or a commit's hook, which only put the changes aside.
     """
-    from synapse_git.repo import running_hooks  # slow to load
-
     if reading.old is None or reading.old.base != reading.base_key:
         return False
     is_checked_out = reading.stored is not None and tree.index_was_written(since=reading.changed_at)
