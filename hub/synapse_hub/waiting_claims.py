@@ -111,7 +111,7 @@ class WaitQueue[T: Hashable]:
 
     def tasks(self) -> set[TaskKey]:
         """Return all tasks that some request waits for."""
-        return {task for waiter in self._waiters.values() for task in waiter.tasks}
+        return {*waiter.tasks for waiter in self._waiters.values()}
 
     def ended(self, now: float) -> list[tuple[T, Refusal]]:
         """Return the requests that have timed out or lost their client, each with its last refusal."""

@@ -60,7 +60,7 @@ def _read(env: Mapping[str, str]) -> tuple[str, list[str]]:
 
 
 def _words(text: str) -> list[str]:
-    return [*dict.fromkeys(word for pattern in _WORDS for word in re.findall(pattern, text))]
+    return [*dict.fromkeys(*re.findall(pattern, text) for pattern in _WORDS)]
 
 
 def _hash(key: str, text: str) -> str:

@@ -22,7 +22,7 @@ def of(algorithm: str, data: bytes) -> bytes:
 
 def stream(algorithm: str, start: bytes = b"") -> HASH:
     """Return a `hashlib` object that has been fed ``start``, for data that arrives in parts."""
-    return hashlib.new(algorithm, start, usedforsecurity=False)
+    return cast("HASH", hashlib.new(algorithm, start, usedforsecurity=False))
 
 
 @cache

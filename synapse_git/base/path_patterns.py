@@ -22,7 +22,7 @@ def with_anchored(patterns: Iterable[str], root: str) -> list[str]:
     >>> with_anchored(["/ana/shop/data/", "!./a", "/ana/*/*.env", "/ana/shop", "/ana/*", "/b/c"], "/ana/shop")
     ['/ana/shop/data/', '/data', '!./a', '!/a', '/ana/*/*.env', '/*.env', '/ana/shop', '/*', '/ana/*', '/b/c']
     """
-    return [form for pattern in patterns for form in dict.fromkeys([pattern, _anchored(pattern, root)])]
+    return [*dict.fromkeys([pattern, _anchored(pattern, root)]) for pattern in patterns]
 
 
 def _anchored(pattern: str, root: str) -> str:

@@ -5,6 +5,7 @@
 
 from collections.abc import Sequence
 from contextlib import suppress
+from itertools import batched
 
 from synapse_git.base import os_paths
 from synapse_git.base.errors import HubUnreachable, Refused
@@ -20,8 +21,8 @@ def announce(caller: Caller, root: str, versions: Sequence[Version]) -> None:
     files = []
     for file in map(PendingRecovery.of, versions):
         files.append({"path": os_paths.to_wire(file.full), "blob": file.blob, "entries": file.entries})
-    for first in range(0, len(files), _FILES_PER_REQUEST):
-        _send(caller, root, files[first : first + _FILES_PER_REQUEST])
+    for batch in batched(files, _FILES_PER_REQUEST, strict=False):
+        _send(caller, root, batch)
 
 
 def withdraw(caller: Caller, root: str) -> None:

@@ -270,7 +270,7 @@ def _expects_missing_name(statement: ast.Try) -> bool:
 def _local_bindings(function: ast.AST) -> _Bindings:
     """Return the names that are bound anywhere in the function, except for those declared ``global``."""
     nodes = [*ast.walk(function)][1:]
-    global_names = {name for node in nodes if isinstance(node, ast.Global) for name in node.names}
+    global_names = {*node.names for node in nodes if isinstance(node, ast.Global)}
     return {name: source for name, source in _bindings(nodes).items() if name not in global_names}
 
 

@@ -106,7 +106,7 @@ def paths(declaration: Node) -> Iterator[tuple[list[Node], str]]:
     if argument := declaration.child_by_field_name("argument"):
         yield from _branches(argument, [])
     elif declaration.type == "import_declaration":
-        segments = [segment for child in declaration.named_children for segment in _segments(child)]
+        segments = [*_segments(child) for child in declaration.named_children]
         if segments:
             yield segments, ""
 
@@ -131,7 +131,7 @@ def _branches(node: Node, prefix: list[Node]) -> Iterator[tuple[list[Node], str]
 
 def _segments(node: Node | None) -> list[Node]:
     if node and node.type == "scoped_identifier":
-        return [segment for child in node.named_children for segment in _segments(child)]
+        return [*_segments(child) for child in node.named_children]
     is_segment = node and node.type in ("identifier", "crate", "self", "super", "asterisk", "metavariable")
     return [node] if node and is_segment else []
 

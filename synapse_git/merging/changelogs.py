@@ -244,7 +244,7 @@ def _without_entries_of(known: Sequence[bytes], lines: Sequence[bytes]) -> list[
     Thus an entry that both sides add, as after a cherry-pick, is kept only once.
     """
     known_texts = {b"".join(entry).strip() for entry in _entries(known)}
-    return [line for entry in _entries(lines) if b"".join(entry).strip() not in known_texts for line in entry]
+    return [*entry for entry in _entries(lines) if b"".join(entry).strip() not in known_texts]
 
 
 def _entries(lines: Sequence[bytes]) -> list[list[bytes]]:

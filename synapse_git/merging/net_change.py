@@ -65,7 +65,7 @@ def lost_without_conflict(
     with closing(GitObjects(common_dir)) as objects:
         with_new, with_onto = (_Comparison(common_dir, objects, base, old, commit) for commit in (new, onto))
         conflicted = {change.new_path for change in changes if with_onto.conflicts_with(change)}
-        resolved = {path for paths in paths_by_commit if paths & conflicted for path in paths}
+        resolved = {*paths for paths in paths_by_commit if paths & conflicted}
         # Git does not detect that a short file was renamed if it was edited too, as when a migration is renumbered.
         added = {change.new_path for change in main_log.diff(common_dir, onto, new) if change.letter == "A"}
         if added - {with_new.path_in_new(change) for change in changes}:
@@ -191,7 +191,7 @@ def _fate_of_hunk(hunk: Hunk, others: Sequence[Hunk]) -> Fate:
     if not touching:
         return Fate.ABSENT
     # A hunk replaces the base's lines from `first` up to, but not including, `after`.
-    removed = {line for other in touching for line in range(other.first, other.after)}
+    removed = {*range(other.first, other.after) for other in touching}
     if removed.issuperset(range(hunk.first, hunk.after)) and _added_lines([hunk]) <= _added_lines(touching):
         return Fate.KEPT
     return Fate.REWORKED

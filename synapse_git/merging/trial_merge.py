@@ -11,6 +11,7 @@ import sys
 import tempfile
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from itertools import batched
 from pathlib import Path
 from typing import NamedTuple
 
@@ -221,8 +222,7 @@ class Merger:
 
         Yield None for a blob that is missing, or whose name contains a newline.
         """
-        for start in range(0, len(names), _BLOBS_PER_CALL):
-            batch = names[start : start + _BLOBS_PER_CALL]
+        for batch in batched(names, _BLOBS_PER_CALL, strict=False):
             lines = (b"\n" if "\n" in name else repo_paths.to_bytes(name) + b"\n" for name in batch)
             printed = io.BytesIO(self._start(["cat-file", "--batch=%(objecttype) %(objectsize)"], lines).result())
             for header in printed:

@@ -227,7 +227,7 @@ class Checkout:
         """Return the URLs of all remotes, or of the remote ``name``. ``fetch_only`` leaves out each ``pushurl``."""
         prefix = (f"remote.{name}.url", f"remote.{name}.pushurl") if name else "remote."
         keys = (key for key in self.settings if key.startswith(prefix) and (key.endswith(".url") or not fetch_only))
-        return [url for key in keys for url in git.lines(self.settings[key])]
+        return [*git.lines(self.settings[key]) for key in keys]
 
     def shares(self) -> bool:
         """Return true if a claim applies to all worktrees and machines of the project. Raises as `namespace` does."""

@@ -2,6 +2,7 @@
 
 import os
 from collections.abc import Mapping, Sequence
+from itertools import batched
 
 from synapse_git.repo import git
 
@@ -13,8 +14,7 @@ _MAX_ATTEMPTS = 2
 def by_filter(root: str, names: Sequence[str]) -> dict[str, list[str]]:
     """Group files by their ``filter`` attribute, as `git check-attr` prints it. Raises: CheckoutError."""
     groups: dict[str, list[str]] = {}
-    for start in range(0, len(names), _MAX_ARGUMENTS):
-        batch = names[start : start + _MAX_ARGUMENTS]
+    for batch in batched(names, _MAX_ARGUMENTS, strict=False):
         fields = git.output(root, "check-attr", "-z", "filter", "--", *batch).split("\0")
         for name, driver in zip(batch, fields[2::3], strict=True):
             groups.setdefault(driver, []).append(name)

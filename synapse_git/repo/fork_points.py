@@ -57,7 +57,7 @@ def find(common_dir: str, starts: Collection[str], tips: Mapping[str, Sequence[s
 def _walk(common_dir: str, starts: set[str], tips: Mapping[str, Sequence[str]]) -> dict[str, ForkPoint]:
     """Compute the fork points, reading ever longer lists of commits until each start has an answer."""
     fork_points: dict[str, ForkPoint] = {}
-    all_tips = {tip for commits in tips.values() for tip in commits}
+    all_tips = {*commits for commits in tips.values()}
     for limit in _LISTED_COMMITS:
         unresolved = starts - fork_points.keys()
         if not unresolved:

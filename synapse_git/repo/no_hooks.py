@@ -6,4 +6,4 @@ import os
 EVENTS = ("post-checkout", "post-index-change", "reference-transaction")
 # `core.hooksPath` has no effect on hooks that are defined in Git's settings, so those are disabled event by event.
 SETTINGS = {"core.hooksPath": os.devnull, **{f"hook.{event}.enabled": "false" for event in EVENTS}}
-OPTIONS = tuple(word for key, value in SETTINGS.items() for word in ("-c", f"{key}={value}"))
+OPTIONS = tuple(*("-c", f"{key}={value}") for key, value in SETTINGS.items())

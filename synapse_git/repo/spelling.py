@@ -47,7 +47,7 @@ class Spelling:
 
     def add_hints(self, paths: Iterable[str]) -> None:
         """Add the real spellings of paths, to be used if the files exist neither on disk nor in HEAD."""
-        self._hints |= self._by_folded(above for path in paths for above in repo_paths.upwards(path))
+        self._hints |= self._by_folded(*repo_paths.upwards(path) for path in paths)
 
     @classmethod
     def at(cls, root: str, env: Mapping[str, str]) -> Spelling:

@@ -85,7 +85,7 @@ def test_two_files_are_enough_to_support_a_new_agent(box, tmp_path):
 
 def test_no_code_compares_an_agents_name():
     comparisons = []
-    for file in (file for package in PACKAGES for file in package.rglob("*.py")):
+    for file in (*package.rglob("*.py") for package in PACKAGES):
         source = file.read_text()
         if not any(f'"{name}"' in source for name in PROGRAMS):
             continue

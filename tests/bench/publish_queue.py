@@ -41,7 +41,7 @@ def main() -> None:
             agents = [_start_agent(box, number, options) for number in range(options.agents)]
             began = time.monotonic()
             with ThreadPoolExecutor(len(agents)) as pool:
-                runs = [count for counts in pool.map(partial(_work, options), agents) for count in counts]
+                runs = [*counts for counts in pool.map(partial(_work, options), agents)]
         finally:
             close_all()
         subjects = box.done("git", "-C", "../origin.git", "log", "--format=%s", "main").split()

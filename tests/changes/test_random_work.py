@@ -65,7 +65,7 @@ def test_committing_every_writer_makes_head_match_the_working_tree(box, seed):
             done.add(writer)
             committed = repo.git("grep", "-hI", "", "HEAD").splitlines(keepends=True)
             assert {line.split()[0] for line in committed} & {*WRITERS} <= done
-            base = [line for lines in day.base.values() for line in lines]
+            base = [*lines for lines in day.base.values()]
             assert [line for line in base if line in committed] == [
                 one for one in base if day.removed.get(one) not in done
             ]

@@ -17,7 +17,7 @@ def box(shared_box: Box) -> Box:
 
 def _layers(box: Box) -> list[str]:
     """Return the active protection layers of all worktrees. "guard" is listed if the Git hooks run."""
-    return [layer for one in box.synapse("status", "--json").json()["worktrees"] for layer in one["layers"]]
+    return [*one["layers"] for one in box.synapse("status", "--json").json()["worktrees"]]
 
 
 def test_status_reports_hooks_displaced_by_core_hookspath(repo: Path, box: Box) -> None:

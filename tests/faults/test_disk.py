@@ -42,7 +42,7 @@ def traced(directory: Path, root: Path, extra: Sequence[str] = ()) -> subprocess
     directory.mkdir()
     calls = ",".join(CALLS)
     command = [STRACE, "-f", "--seccomp-bpf", "-qq", "-o", f"{directory}.log", "-e", f"trace={calls}"]
-    command += [part for one in extra for part in ("-e", one)]
+    command += [*("-e", one) for one in extra]
     command += [sys.executable, "-m", MODULE, "run", str(directory)]
     where = child.environment(root, directory)
     return subprocess.run(command, cwd=root, env=where, capture_output=True, text=True, timeout=60, check=False)
@@ -94,7 +94,7 @@ def test_a_fault_at_any_write_or_sync_loses_nothing(tmp_path: Path) -> None:
         chosen = random.Random(3).sample(chosen, 10)
     with ThreadPoolExecutor(2) as pool:
         found = pool.map(lambda one: problems_after(one[1], tmp_path / str(one[0])), enumerate(chosen))
-    assert [finding for findings in found for finding in findings] == []
+    assert [*findings for findings in found] == []
 
 
 @long_only

@@ -52,7 +52,7 @@ def _is_only_renamed(mark, head, before, files):
     Such a line counts as added only because its file was renamed. The manual lets others change it, as they could under
     the old name.
     """
-    committed = {line for path in head.keys() - before.keys() for line in head[path]}
+    committed = {*head[path] for path in head.keys() - before.keys()}
     is_in_new_file = mark.sign == ADDED and mark.path in files and mark.path not in head
     return is_in_new_file and mark.text in _words(committed.intersection(before[mark.path]))
 

@@ -256,7 +256,7 @@ class SuccessionRun(Run):
     def commit(self, name):
         holder = self.tasks[name].holder
         tasks = self.tasks_of(holder).values()
-        if expected := sorted(path for task in tasks for path in task.unfinished):
+        if expected := sorted(*task.unfinished for task in tasks):
             self.in_a_turn(holder, f"synapse-git commit -m {name}")
             assert self.box.done("git", "show", "--format=", "--name-only").split() == expected
         for task in tasks:

@@ -284,11 +284,10 @@ def test_inv_rr_2_a_replay_applies_the_current_limit_of_names(monkeypatch: pytes
     monkeypatch.setattr(name_ownership, "MAX_BOUND_NAMES", 2)
     monkeypatch.setattr(name_state, "MAX_BOUND_NAMES", 2)
     events = [
-        one
-        for name in ("ana", "ben", "cyd")
-        for one in (
+        *(
             NameBound(at=1.0, agent=name, principal="uid:1", secret_sha256=MINE),
             NameDisconnected(at=2.0, agent=name),
         )
+        for name in ("ana", "ben", "cyd")
     ]
     assert set(apply_all(State(), events).names.absent.entries) == {"ben", "cyd"}

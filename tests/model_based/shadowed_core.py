@@ -189,7 +189,7 @@ class CoreMachine(RuleBasedStateMachine):
         """Refused if and only if a path overlaps a live claim of another agent; uncovered paths are named."""
         verdict = Verdict(self.state, Query(agent, namespace, tree, "commit"), self.now)
         verdict.judge(paths)
-        due = {key for path in paths for key in self.shadow.conflicts(self.now, agent, namespace, tree, path)}
+        due = {*self.shadow.conflicts(self.now, agent, namespace, tree, path) for path in paths}
         assert {conflict.claim.key for conflict in verdict.conflicts()} == due
         assert verdict.refused is bool(due)
         assert verdict.unclaimed == [path for path in paths if not self.covered(agent, namespace, tree, path)]

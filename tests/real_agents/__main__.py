@@ -71,11 +71,7 @@ def look(program: Program, executable: Path, box: Box, colleague: Box) -> dict[s
     steps: dict[str, list[Call]] = {
         "claimed": change("b"),
         "free": change("a"),
-        "again": [
-            call
-            for n in range(2, _TIMED_EDITS)
-            for call in program.edit(f"{repo}/src/a.py", f"a = {n}", f"a = {n + 1}")
-        ],
+        "again": [*program.edit(f"{repo}/src/a.py", f"a = {n}", f"a = {n + 1}") for n in range(2, _TIMED_EDITS)],
         "written by the shell": [program.shell("echo x >> src/b.py")],
         "claims": [
             program.shell(f"synapse-git --agent ana send --to {program.hooks}-1 soon"),
@@ -88,7 +84,7 @@ def look(program: Program, executable: Path, box: Box, colleague: Box) -> dict[s
         "task": [program.shell("synapse-git status")],
         "last": change("e"),
     }
-    scripts = {"main": [call for calls in steps.values() for call in calls], "helper": [*change("b"), *change("d")]}
+    scripts = {"main": [*calls for calls in steps.values()], "helper": [*change("b"), *change("d")]}
     with Model(scripts) as model:
         _run(program, executable, box, model.url)
         heard, ends = dict[str, str](), 0
@@ -248,7 +244,7 @@ def main(folder: Path, names: list[str]) -> int:
         with tempfile.TemporaryDirectory(prefix="agents-", ignore_cleanup_errors=True) as root, Box(Path(root)) as box:
             for name, is_right in overlap.check(executables, box).items():
                 found[name][overlap.ROW] = is_right
-    rows = dict.fromkeys(row for results in found.values() for row in results)
+    rows = dict.fromkeys(*results for results in found.values())
     print("| an agent | " + " | ".join(found) + " |\n|---" + "|---" * len(found) + "|")
     for row in rows:
         print(f"| {row} | " + " | ".join(_cell(one.get(row)) for one in found.values()) + " |")

@@ -45,7 +45,7 @@ def union(sets: Iterable[Marks]) -> Marks:
 
 def repeated(files: Iterable[Iterable[str]]) -> Marks:
     """Return the marks that occur more than once in all of ``files`` together."""
-    counts = Counter(mark for file in files for mark in file)
+    counts = Counter(*file for file in files)
     return frozenset(mark for mark, count in counts.items() if count > 1)
 
 

@@ -42,7 +42,7 @@ def programs() -> Path | None:
     """Return the directory of the server's programs, or None if PostgreSQL is not installed."""
     if found := shutil.which("initdb"):
         return Path(found).resolve().parent
-    places = [path for pattern in _PLACES for path in Path("/").glob(pattern[1:])]
+    places = [*Path("/").glob(pattern[1:]) for pattern in _PLACES]
     return max((path for path in places if (path / "initdb").exists()), default=None)
 
 
@@ -92,7 +92,7 @@ class Server:
             found / "postgres",
             "-D",
             self._data,
-            *(word for one in words for word in ("-c", one)),
+            *(*("-c", one) for one in words),
         ]
         with open(self.directory / "log", "ab") as log:
             process: subprocess.Popen[Any] = subprocess.Popen(

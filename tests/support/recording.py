@@ -70,7 +70,7 @@ def draw(shown: str) -> str:
 def _spans(line: str) -> str:
     text = Text.from_ansi(line)
     found = []
-    for part in text.divide(sorted({at for span in text.spans for at in (span.start, span.end)})):
+    for part in text.divide(sorted({*(span.start, span.end) for span in text.spans})):
         styles = [span.style for span in part.spans if not isinstance(span.style, str)]
         names = [f"color{one.color.number}" for one in styles if one.color] + ["bold" for one in styles if one.bold]
         names += ["dim" for one in styles if one.dim] + ["underline" for one in styles if one.underline]

@@ -145,7 +145,7 @@ def _uninstall_recorded(path: str, env: Mapping[str, str]) -> list[dict[str, Any
 def _is_projects_own(path: str) -> bool:
     """Return true if ``path`` is an agent's configuration file in a project, and Git tracks it."""
     root = next(layout.projects_around(os.path.dirname(path)), "")
-    names = {name for agent in PROGRAMS.values() for name in (agent.project, agent.untracked)}
+    names = {*(agent.project, agent.untracked) for agent in PROGRAMS.values()}
     return bool(root) and os.path.exists(path) and os.path.relpath(path, root) in names and _is_tracked(path)
 
 

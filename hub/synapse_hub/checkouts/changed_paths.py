@@ -33,7 +33,7 @@ class Paths:
 
     def __init__(self, paths: Sequence[str]) -> None:
         self._paths = frozenset(paths)
-        self._above = frozenset(above for path in self._paths for above in repo_paths.upwards(path))
+        self._above = frozenset(*repo_paths.upwards(path) for path in self._paths)
 
     def touch(self, path: str) -> bool:
         """Return true if the set has ``path`` itself, a path inside it, or a directory above it."""

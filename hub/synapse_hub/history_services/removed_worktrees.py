@@ -11,6 +11,7 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Collection, Sequence
 from contextlib import closing, suppress
+from itertools import batched
 
 from synapse_git.base import files, os_paths
 from synapse_git.base.constants import HISTORY_RETENTION_SECONDS
@@ -65,9 +66,7 @@ class RemovedWorktrees:
         for entry in self._services.hub.state.worktrees.values():
             if entry.repository:
                 by_repository[entry.repository].append(entry)
-        removed = [
-            entry for repository, entries in by_repository.items() for entry in self._removed(repository, entries)
-        ]
+        removed = [*self._removed(repository, entries) for repository, entries in by_repository.items()]
         self._listed = {repository: known for repository, known in self._listed.items() if repository in by_repository}
         previously_removed, self._noticed = self._noticed, {entry.worktree for entry in removed}
         claimed = self._services.claims.worktrees() if removed else set()
@@ -76,8 +75,8 @@ class RemovedWorktrees:
             for one in removed
             if one.worktree not in claimed and (previously_removed is None or one.worktree in previously_removed)
         ]
-        for start in range(0, len(due), _MAX_PER_COMMAND):
-            self._services.hub.transact(ForgetWorktrees(entries=tuple(due[start : start + _MAX_PER_COMMAND])))
+        for batch in batched(due, _MAX_PER_COMMAND, strict=False):
+            self._services.hub.transact(ForgetWorktrees(entries=batch))
         for repository in {entry.repository for entry in due}:
             self._close_turns(repository)
 

@@ -95,7 +95,7 @@ class Roster:
         whose session has lost its name.
         """
         state, now = self._hub.state, self._hub.now()
-        held = (claim for agent in state.names.live for claim in state.owned(agent, now))
+        held = (*state.owned(agent, now) for agent in state.names.live)
         if tasks := tuple(claim.key for claim in held if claim.wants_extension(now)):
             self._hub.submit(ExtendLeases(tasks=tasks))
         live = {(agent, bound.secret_sha256) for agent, bound in state.names.live.items()}

@@ -289,7 +289,7 @@ class _Shell:
         self._line.count_stage()
         Limit.REDIRECTIONS.check(len(stage.redirects))
         outer = self._stdin, self._input_texts, self._line.input_sources
-        written = [change for redirect in stage.redirects for change in self._redirect(redirect)]
+        written = [*self._redirect(redirect) for redirect in stage.redirects]
         self._line.input_sources |= self._line.sources_since(start, stage.redirects)
         # Files that redirections write are recorded as a separate command without words, before the command itself.
         if changes := file_changes.recorded(written, self._disk):
@@ -306,7 +306,7 @@ class _Shell:
         if changes:
             # `sed … a >tmp && cat tmp >a` overwrites `a` with content that was made from `a`. That counts as an edit,
             # as it does with `mv tmp a`. Any other content replaces the file.
-            origins = {origin for source in files_read for origin in self._disk.made_from.get(source, ())}
+            origins = {*self._disk.made_from.get(source, ()) for source in files_read}
             edits = tuple(change._replace(kind="edits") if change.path in origins else change for change in changes)
             redirection = self._line.commands[position]
             self._line.commands[position] = redirection._replace(changes=edits, input=self._input_texts_since(start))
@@ -318,7 +318,7 @@ class _Shell:
     def _input_texts_since(self, start: int) -> tuple[str, ...]:
         """Return the arguments and input of the commands from index ``start`` on. Their output may contain these."""
         commands = self._line.commands[start : start + _MAX_INPUT_COMMANDS]
-        texts = (text for command in commands for text in (*command.words[1:_MAX_INPUT_WORDS], *command.input))
+        texts = (*(*command.words[1:_MAX_INPUT_WORDS], *command.input) for command in commands)
         return tuple(dict.fromkeys(filter(None, texts)))
 
     def _operands_since(self, start: int) -> frozenset[str]:
@@ -801,7 +801,7 @@ def _assignments_and_words(command: Node) -> tuple[list[list[Node]], list[Node]]
     """Split a command into the nodes of each ``NAME=VALUE`` before it, and those of its words."""
     groups = syntax.adjacent([part for part in command.children if part.type not in syntax.REDIRECTS])
     assignments = [group for group in groups if group[0].type == "variable_assignment"]
-    parts = [part for group in groups if group[0].type != "variable_assignment" for part in group]
+    parts = [*group for group in groups if group[0].type != "variable_assignment"]
     return assignments, parts
 
 

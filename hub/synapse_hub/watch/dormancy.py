@@ -135,7 +135,7 @@ class Dormancy:
 
         All paths must be absolute, with symlinks resolved. The repository's next sync begins to watch the worktrees.
         """
-        ancestors = {directory for path in paths for directory in repo_paths.upwards(path)}
+        ancestors = {*repo_paths.upwards(path) for path in paths}
         prefixes = tuple(os.path.join(folder, "") for folder in folders)
         has_woken = False
         for git_dir, worktree in self._dormant.copy().items():

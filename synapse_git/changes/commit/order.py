@@ -109,7 +109,7 @@ class Trials:
 
 def _agents(writers: Writers) -> list[str]:
     """Return the names of the agent sessions among ``writers``. For an uncertain writer, include every candidate."""
-    return sessions_of(agent for writer in writers if writer.how != "git" for agent in writer.agents)
+    return sessions_of(*writer.agents for writer in writers if writer.how != "git")
 
 
 def _groups(agents: Sequence[str]) -> Iterator[list[str]]:

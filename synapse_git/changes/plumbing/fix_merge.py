@@ -51,7 +51,7 @@ def merge(*, base: bytes, current: bytes, fixed: bytes) -> FixedText:
         return FixedText(current, is_complete=False)
     lines = line_matching.split(base)
     kept = set(_edits(lines, line_matching.split(current)))
-    wanted = [piece for edit in _edits(lines, line_matching.split(fixed)) for piece in _pieces(lines, edit, kept)]
+    wanted = [*_pieces(lines, edit, kept) for edit in _edits(lines, line_matching.split(fixed))]
     fixes = [fix for fix in wanted if not _conflicts(fix, kept)]
     is_complete = len(fixes) == len(wanted)
     # A fix may be one half of a move, as when imports are sorted. Applying it without the other half would lose or

@@ -93,7 +93,7 @@ def _overridden(manifest: Cut, lock: Cut) -> set[str]:
     if base is None or result is None or base == result:
         return set()
     locked = lock_entries.read(lock.path, lock.whole.content) or {}
-    named = {key for keys in _differing(base, result) for key in keys}
+    named = {*keys for keys in _differing(base, result)}
     return (named & locked.keys()) - {PROJECT}
 
 

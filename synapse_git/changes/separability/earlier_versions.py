@@ -62,7 +62,7 @@ class EarlierVersions:
 
     def last_write(self, writers: Writers) -> float:
         """Return when any of ``writers`` last changed the file, in Unix seconds, or 0 if that is not recorded."""
-        return max((time for writer in writers for time in self._write_times(writer)), default=0.0)
+        return max((*self._write_times(writer) for writer in writers), default=0.0)
 
     def content_at(self, time: float) -> bytes:
         """Return the file's content at this Unix time, or its current content if that version is not recorded."""

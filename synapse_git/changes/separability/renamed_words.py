@@ -48,7 +48,7 @@ def _left_out_renames(cuts: Sequence[Cut]) -> dict[Swap, _Rename]:
     A rename replaces a word in several places, leaves no occurrence of it, and uses a word that is new to these files.
     For a member, the word counts as new even if a local variable or a parameter had that name before.
     """
-    pairs = [pair for cut in cuts for pair in _left_out_edits(cut)]
+    pairs = [*_left_out_edits(cut) for cut in cuts]
     repeated = line_touch_ups.repeated_swaps((old.text, new.text) for old, new in pairs)
     if not repeated:
         return {}

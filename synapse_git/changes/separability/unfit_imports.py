@@ -90,7 +90,7 @@ def _shadowed(cut: Cut) -> Iterator[Dependency]:
 
 def _left_out_names(cut: Cut) -> Iterator[tuple[str, int]]:
     """Yield the alias and the row of each top-level import that the whole file has and the result lacks."""
-    kept = {entry for statement in import_statements.read([cut.content]) for entry in statement.entries}
+    kept = {*statement.entries for statement in import_statements.read([cut.content])}
     for statement in import_statements.read([cut.whole.content]):
         for entry in statement.entries:
             is_submodule = entry.path.startswith(entry.alias + b".")

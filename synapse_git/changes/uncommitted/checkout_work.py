@@ -459,7 +459,7 @@ class Work:
         so Ben's patch removes it there. It would do the same if his edit had come before the move.
         """
         files = self.files(pathspecs)
-        shared = [line for file in files if len(file.owners) > 1 for line in file.owned.lines or ()]
+        shared = [*(file.owned.lines or ()) for file in files if len(file.owners) > 1]
         movers = NOBODY.union(*(line.added_by for line in shared if line.is_moved))
         states = {file.path: file.state for file in files}
         for file in (file for file in files if file.base and file.owners & movers and file.owned.lines):
@@ -547,11 +547,7 @@ class Work:
                 for root, worktree_id in ids_by_root.items()
                 if repo_paths.covers(self.tree.full(path), root)
             )
-            states = (
-                state
-                for worktree_id in inner_ids
-                for state in self.store.files(worktree_id, FileSet.NOT_IGNORED).values()
-            )
+            states = (*self.store.files(worktree_id, FileSet.NOT_IGNORED).values() for worktree_id in inner_ids)
             if any(chosen(owner) for state in states for owner in state.ownership.owners):
                 paths.append(path)
         return paths

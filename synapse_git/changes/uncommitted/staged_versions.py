@@ -27,5 +27,5 @@ def has_more(work: Work, file: FileWork, staged: TreeEntry, kept: bytes) -> bool
     content = work.tree.objects.read(staged.id, HISTORY_MAX_FILE_BYTES)
     original = file.renamed_from.file.base if file.renamed_from else file.base
     at_head = work.tree.objects.read(original.id, HISTORY_MAX_FILE_BYTES) if original else None
-    elsewhere = {line for text in (at_head, file.content, kept) for line in line_matching.split(text or b"")}
+    elsewhere = {*line_matching.split(text or b"") for text in (at_head, file.content, kept)}
     return content is None or not elsewhere.issuperset(line_matching.split(content))

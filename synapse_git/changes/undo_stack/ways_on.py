@@ -319,7 +319,7 @@ def _builder_first(work: Work, request: UndoRequest, refusal: UndoResult, attemp
     if request.actor:
         return None
     conflicts = _left_as(refusal, "built_on")
-    builders = {name for kept in conflicts for name in kept.writers}
+    builders = {*kept.writers for kept in conflicts}
     for name in sorted(builders - {request.writer}):
         # Skip the user, and names such as "claude-1 or you".
         if name.rpartition(" or ")[2] == YOU:

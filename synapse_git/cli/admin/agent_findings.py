@@ -29,7 +29,7 @@ def find(root: str, env: Mapping[str, str]) -> Iterator[Diagnosis]:
     """Yield the findings about all coding agents. ``root`` is the current checkout, or '' outside a checkout."""
     scopes = (CHECKOUT, USER) if root else (USER,)
     directory = root or "/"
-    statuses = [status for scope in scopes for status in run_verb("status", (), scope, directory, env)]
+    statuses = [*run_verb("status", (), scope, directory, env) for scope in scopes]
     for name in PROGRAMS:
         agent_statuses = [status for status in statuses if status["name"] == name]
         existing = [status for status in agent_statuses if status["state"] != "missing"]

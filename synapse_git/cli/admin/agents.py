@@ -96,9 +96,7 @@ def status(context: Context, which: tuple[str, ...], place: str | None) -> None:
     scopes = [place or "user"]
     if not place and context.checkout_if_any:
         scopes = ["checkout", "user"]
-    reports = [
-        report for scope in scopes for report in run_verb("status", which, scope, context.directory, context.env)
-    ]
+    reports = [*run_verb("status", which, scope, context.directory, context.env) for scope in scopes]
     # If an agent has hooks in one scope, such as the user's settings, do not list them as missing in the other.
     with_hooks = {report["name"] for report in reports if report["state"] != "missing"}
     shown = [report for report in reports if report["state"] != "missing" or report["name"] not in with_hooks]

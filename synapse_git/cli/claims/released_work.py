@@ -26,7 +26,7 @@ def mention(context: Context, claim: Claim, kept: Sequence[str]) -> None:
         return
     released = path_display.spelling(claim["worktree"]).all(path for path in paths_of(claim) if path not in kept)
     with suppress(SynapseError):  # the release has succeeded, even if the worktree or the hub is gone by now
-        files = [file for root in _roots(context, claim) for file in _uncommitted(root, released)]
+        files = [*_uncommitted(root, released) for root in _roots(context, claim)]
         if files:
             output.message(f"note: not committed, and no longer protected by this claim: {output.listed(files)}")
 

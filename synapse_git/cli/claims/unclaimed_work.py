@@ -60,5 +60,5 @@ def _unclaimed_paths(context: Context) -> list[str]:
     # Leave out the files that somebody else holds, such as the recipient of an earlier handoff.
     here = context.checkout
     verdict = hub_client.judge(context.hub, context.agent, here.namespace(), here.tree(), map(here.spell, changed))
-    held = [path for claim in verdict.document["conflicts"] for path in claiming.paths_of(claim)]
+    held = [*claiming.paths_of(claim) for claim in verdict.document["conflicts"]]
     return [path for path in changed if not any(repo_paths.covers(other, here.spell(path)) for other in held)]

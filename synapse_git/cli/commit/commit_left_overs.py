@@ -105,7 +105,7 @@ def _earlier_sessions(context: Context, work: Work) -> list[str]:
     agent = work_access.acting_agent(context)
     if not agent:
         return []
-    names = names_of({owner for file in work.files() for owner in file.owners})
+    names = names_of({*file.owners for file in work.files()})
     return [name for name in names if not is_called(name, agent) and work_access.may_act_for(context, work, name)]
 
 

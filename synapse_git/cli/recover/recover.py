@@ -163,7 +163,7 @@ def _bring_back(context: Context, request: _Request) -> recover_report.Restorati
     with OpenHistories(context, partial(recover_rights.check_write, context)) as histories:
         places, unopened = _open_places(histories, request.paths)
         outcomes, refused = _restore_places(context, request, places, at)
-        recovered = [file for outcome in outcomes for file in outcome.recovered]
+        recovered = [*outcome.recovered for outcome in outcomes]
         _wait_for_next_second(recovered)
         if recovered and changes_files:
             histories.record_changes()
@@ -173,7 +173,7 @@ def _bring_back(context: Context, request: _Request) -> recover_report.Restorati
             deleted = [(place, _still_deleted(place, recovered)) for place in places]
         if at and changes_files:
             not_restored = _changed_but_not_restored(places, at, recovered)
-    failed = [failure for outcome in outcomes for failure in outcome.failed]
+    failed = [*outcome.failed for outcome in outcomes]
     older_loss_count = sum(outcome.earlier for outcome in outcomes)
     return recover_report.Restoration(recovered, failed, unopened + refused, older_loss_count, deleted, not_restored)
 
@@ -278,9 +278,7 @@ def _still_deleted(place: Opened, recovered: Sequence[Recovered]) -> list[str]:
 
     Leave out the files that this recovery has itself deleted or renamed, since they are meant to be missing.
     """
-    handled_paths = {
-        path for file in recovered if file.root == place.root for path in (file.version.path, file.renamed_from)
-    }
+    handled_paths = {*(file.version.path, file.renamed_from) for file in recovered if file.root == place.root}
     return [path for path in _archive(place).deleted_as_committed(place.root, place.path) if path not in handled_paths]
 
 

@@ -55,7 +55,7 @@ def show(context: Context, result: Restoration, choice: Sequence[str]) -> None:
     problems = _problem_lines(context, result, choice)
     if not result.recovered:
         raise CheckoutError("\n".join([*problems, *hints]))
-    deleted = [path for _, files in result.deleted for path in files]
+    deleted = [*files for _, files in result.deleted]
     document = {
         "recovered": [*map(_document, result.recovered)],
         "missing": [_failure_document(context, failure, choice) for failure in result.failed],

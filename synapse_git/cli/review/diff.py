@@ -113,7 +113,7 @@ def _files_of(context: Context, work: Work, changed: Sequence[FileWork], writer:
 
 
 def _owners_names(files: Sequence[FileWork]) -> list[str]:
-    return names_of({owner for file in files for owner in file.owners})
+    return names_of({*file.owners for file in files})
 
 
 def _print_json(

@@ -33,7 +33,7 @@ def show_branch(context: Context, work: Work, name: str | None, paths: Sequence[
         return branch_review.patch(work.store, context.checkout, comparison, options, selects)
 
     def stats(selects: Callable[[str], bool]) -> list[patches.FileStat]:
-        return [file for listing in patches.parsed_stats(make_patch(patches.TO_COUNT, selects)) for file in listing]
+        return [*listing for listing in patches.parsed_stats(make_patch(patches.TO_COUNT, selects))]
 
     # An exclusion such as `:!a.py` is applied to this list of all changed files.
     changed = [file.path for file in stats(lambda _: True)] if paths else []

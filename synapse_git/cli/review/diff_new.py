@@ -37,7 +37,7 @@ class _NewTurn(NamedTuple):
 def show_new(context: Context, work: Work, agent: str | None, paths: Sequence[str], *, stat: bool) -> None:
     """Print the unseen turns of ``agent``, or of all agents, in any worktree. This does not mark them as seen."""
     unseen = _find_unseen(context, work, agent)
-    changed = sorted({path for unseen_turn in unseen for path in unseen_turn.paths})
+    changed = sorted({*unseen_turn.paths for unseen_turn in unseen})
     wanted = WantedFiles(context, work, paths if changed else [], among=changed, stat=stat)
     # `show_task` is the setting that allows showing prompts and answers.
     show_task = guard_settings.read(context.checkout).policy.show_task

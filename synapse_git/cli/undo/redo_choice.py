@@ -39,7 +39,7 @@ def choose(
     context: Context, work: Work, undos: Sequence[StandingUndo], operands: Operands, typed: CommandLine
 ) -> RedoChoice:
     """Choose from ``undos``, which are newest first. ``operands.writer`` may be an undo's ID. Raises: Declined."""
-    changed = [path for undo in undos for path in undo.paths]
+    changed = [*undo.paths for undo in undos]
     whole_files = [_without_lines(context, work, operand, changed) for operand in operands.paths]
     pathspecs = work_access.pathspecs(context, work, whole_files, changed)
     undos = [undo for undo in undos if any(matches(path, pathspecs) for path in undo.paths)]

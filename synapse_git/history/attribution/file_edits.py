@@ -85,8 +85,8 @@ class EditInFile:
         return added == removed
 
     def _sides(self, hunks: Sequence[Hunk]) -> tuple[Counter[bytes], Counter[bytes]]:
-        added = _counted(line for hunk in hunks for line in hunk.new)
-        removed = _counted(line for hunk in hunks for line in self._old[hunk.start : hunk.end])
+        added = _counted(*hunk.new for hunk in hunks)
+        removed = _counted(*self._old[hunk.start : hunk.end] for hunk in hunks)
         return added, removed
 
 

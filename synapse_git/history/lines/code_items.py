@@ -71,7 +71,7 @@ def read(texts: Sequence[bytes]) -> list[Item]:
 
 def tokens(items: Sequence[Item]) -> Iterator[Token]:
     """Yield the tokens at all depths, in the order of the text."""
-    pending = [token for item in items for token in item][::-1]
+    pending = [*item for item in items][::-1]
     while pending:
         token = pending.pop()
         yield token

@@ -132,7 +132,7 @@ def find(lines: Sequence[Line]) -> dict[Hashable, ChangedImport]:
     for present, earlier in zip(changed, earlier_of, strict=True):
         # `from m import a, b` was split into `from m import a` and `from m import b`. Both have the same earlier
         # version, which cannot be reordered for one of them alone. So both are left out.
-        of_other_statements = [version for others in earlier_of if others is not earlier for version in others]
+        of_other_statements = [*others for others in earlier_of if others is not earlier]
         if any(version in of_other_statements for version in earlier):
             continue
         statement = _with_owners(lines, present, earlier)

@@ -293,7 +293,7 @@ def merges(old: Sequence[bytes], new: Sequence[bytes]) -> Iterator[tuple[int, li
     for index, words in enumerate(map(_WORD.findall, new)):
         new_words = set(words)
         parts = [at for at, part in unused.items() if part[:1] == words[:1] and new_words.issuperset(part)]
-        if len(parts) > 1 and new_words == {word for at in parts for word in unused[at]}:
+        if len(parts) > 1 and new_words == {*unused[at] for at in parts}:
             yield index, parts
             unused = {at: part for at, part in unused.items() if at not in parts}
 

@@ -226,7 +226,7 @@ def _uncommitted_layout_changes(lines: Sequence[Line], head: Sequence[bytes]) ->
         return set()
     in_head = _without_line_endings(head)
     head_hunks = line_matching.hunks(head_texts(lines), head)
-    new_in_head = _without_line_endings(text for hunk in head_hunks for text in hunk.new)
+    new_in_head = _without_line_endings(*hunk.new for hunk in head_hunks)
 
     def is_clearly_left_out(touch_up: TouchUp) -> bool:
         before, after = _without_line_endings(touch_up.before), _without_line_endings(touch_up.after)

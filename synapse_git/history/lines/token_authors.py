@@ -54,7 +54,7 @@ class Authorship:
                 row = after[max(new_span.start - 1, 0)].row
                 self._removals.append((row, _sign_of_return(before[old_span])))
 
-        for item in (item for token in after for item in token.items):
+        for item in (*token.items for token in after):
             # Ana made `f(timeout=5)` into `f(retries=5)`. The diff finds `= 5` unchanged, but that is the value of
             # another argument. So an item that begins with a new token is new as a whole.
             if item and item[0] not in self._inherited:

@@ -42,7 +42,7 @@ class Renames:
         bases = (states[old].base.partition(" ") for old in deleted[:_MAX_CANDIDATES])
         blobs = [blob for mode, _, blob in bases if stat.S_ISREG(int(mode, 8))]
         contents = self._objects.read_all(blobs, HISTORY_MAX_FILE_BYTES).values()
-        in_deleted = {line for content in contents for line in line_matching.split(content or b"")}
+        in_deleted = {*line_matching.split(content or b"") for content in contents}
         return in_deleted.union(self._replaced_lines(path, state))
 
     def _replaced_lines(self, path: str, state: FileState) -> Iterator[bytes]:
@@ -55,7 +55,7 @@ class Renames:
             recorded = self._store.file(self._worktree, other)
             runs = recorded.ownership.runs if recorded else None
             of_head = [run for run in runs or () if not run.added_by]
-            removed = [text for run in of_head if run.removed_by for text in run.texts]
+            removed = [*run.texts for run in of_head if run.removed_by]
             if 2 * len(removed) > sum(run.count for run in of_head):
                 yield from removed
 

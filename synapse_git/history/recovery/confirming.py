@@ -39,7 +39,7 @@ def confirmed(archive: Archive, root: str, files: Sequence[PendingRecovery]) -> 
 
 def _named_losses(archive: Archive, files: Sequence[PendingRecovery]) -> list[Version]:
     """Return the lost versions that the announcements refer to."""
-    entries = {entry for file in files for entry in file.entries}
+    entries = {*file.entries for file in files}
     return archive.lost(lambda version: any(step.id in entries for step in version.steps), generated=True)
 
 

@@ -143,7 +143,7 @@ def _is_part_of(parts: Sequence[Hunk], whole: Hunk) -> bool:
     """
     if not all(_includes(whole, part) for part in parts):
         return False
-    return _is_subsequence([line for part in parts for line in part.new], whole.new)
+    return _is_subsequence([*part.new for part in parts], whole.new)
 
 
 def _includes(whole: Hunk, part: Hunk) -> bool:

@@ -311,7 +311,7 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
 
         The line's owner may yet change, if it turns out that the call was not running at that time.
         """
-        touch_ups = (touch_up for run in self.runs or () if run.touch_up for touch_up in run.touch_up.with_earlier())
+        touch_ups = (*run.touch_up.with_earlier() for run in self.runs or () if run.touch_up)
         return any(writer.seen for writer in self.owners.union(*(touch_up.by for touch_up in touch_ups)))
 
     def with_text(self, texts: Sequence[bytes] | None) -> Owned:

@@ -48,9 +48,9 @@ class Forgotten(NamedTuple):
 def writers_with_work(store: Store) -> Writers:
     """Return everybody who has uncommitted changes in files that Git does not ignore, or lines in the stash."""
     changed = store.worktrees_with_files()
-    states = (state for one in changed for state in store.files(one.id, FileSet.NOT_IGNORED).values())
-    entries = (stored for worktree in store.stashes_with_work() for stored in store.stashed_removals(worktree))
-    stashed = (hunk for stored in entries for hunk in stored.entry.stashed)
+    states = (*store.files(one.id, FileSet.NOT_IGNORED).values() for one in changed)
+    entries = (*store.stashed_removals(worktree) for worktree in store.stashes_with_work())
+    stashed = (*stored.entry.stashed for stored in entries)
     return NOBODY.union(*(state.ownership.owners for state in states), *(hunk.owners for hunk in stashed))
 
 
@@ -235,7 +235,7 @@ def _needed_blobs(store: Store) -> set[str]:
 
 
 def _copies_of_files(store: Store) -> set[str]:
-    return {blob for _, _, state in _states(store) for blob in (state.copy.blob, state.stored)}
+    return {*(state.copy.blob, state.stored) for _, _, state in _states(store)}
 
 
 def _blobs(entry: Entry) -> set[str]:

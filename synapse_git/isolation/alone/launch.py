@@ -90,7 +90,7 @@ def _installed_without_virtualenv(prefixes: Sequence[str], sources: Relocation) 
     that way.
     """
     directories, warnings = [], []
-    for site in (site for prefix in prefixes for site in editable_installs.site_packages(prefix)):
+    for site in (*editable_installs.site_packages(prefix) for prefix in prefixes):
         startup = editable_installs.startup_files(site)
         directories += [path for path in startup.directories if sources.path(path) != path]
         if paths := [path for path in startup.paths_in_code if sources.path(path) != path]:

@@ -86,7 +86,7 @@ def environment(root: str, env: Mapping[str, str], listing: git.GitProcess | Non
     candidates = {*virtualenvs.USUAL_NAMES, *listed, *map(os.path.dirname, listed)} - {""}
     venvs = sorted(path for path in candidates if virtualenvs.is_virtualenv(f"{root}/{path}"))
     # Git also lists a directory that is not ignored itself, if everything in it is ignored. Drop such directories.
-    parents = {above for path in listed for above in repo_paths.upwards(os.path.dirname(path))}
+    parents = {*repo_paths.upwards(os.path.dirname(path)) for path in listed}
     ignored = [path for path in listed if path not in parents and not is_within(path, venvs)]
     is_dependency = Patterns.of(_DEPENDENCIES.split()).covers
     dependencies = [*filter(is_dependency, ignored), *_link_trees(root, ignored)]
@@ -109,7 +109,7 @@ def left_out(original: str, root: str, environment: Environment, *, with_caches:
     without it.
     """
     carried = {*environment.carried}
-    partly_carried = {above for path in carried for above in repo_paths.upwards(os.path.dirname(path))}
+    partly_carried = {*repo_paths.upwards(os.path.dirname(path)) for path in carried}
     is_unimportant = (Patterns.of(["__pycache__"]) if with_caches else _unimportant()).covers
     missing, pending = [], [*environment.ignored]
     while pending:
@@ -133,8 +133,8 @@ def build_output(carried: Collection[str], listing: git.GitProcess) -> list[str]
         listing: the result of `start_listing` for the copy.
     """
     listed = _paths(listing)
-    parents = {above for path in listed for above in repo_paths.upwards(os.path.dirname(path))}
-    partly_carried = {above for path in carried for above in repo_paths.upwards(os.path.dirname(path))}
+    parents = {*repo_paths.upwards(os.path.dirname(path)) for path in listed}
+    partly_carried = {*repo_paths.upwards(os.path.dirname(path)) for path in carried}
     is_installed = Patterns.of([*_DEPENDENCIES.split(), *virtualenvs.USUAL_NAMES]).covers
     is_report = Patterns.of(_REPORTS.split()).covers
     tops = without_caches(set(listed) - parents - partly_carried)
@@ -158,7 +158,7 @@ def left_out_note(paths: Sequence[str]) -> str:
 def not_ignored_in(root: str, paths: Collection[str]) -> list[str]:
     """Return the ``paths`` that `git add` would stage in the checkout at ``root``. Raises: CheckoutError."""
     listed = git.output(root, "ls-files", "-z", "--others", "--exclude-standard").split("\0")
-    addable = {parent for path in listed for parent in repo_paths.upwards(path)}
+    addable = {*repo_paths.upwards(path) for path in listed}
     return [path for path in paths if path in addable]
 
 

@@ -78,7 +78,7 @@ def note_after_pull(root: str, changed: Collection[str]) -> str:
 def of_installed(environment: Environment) -> set[str]:
     """List the lock files from which the dependencies and virtualenvs may come. The files need not exist."""
     installed = (*environment.virtualenvs, *environment.dependencies)
-    return {lock for path in installed for lock in _locks_of(environment, path)}
+    return {*_locks_of(environment, path) for path in installed}
 
 
 def newer_than_installed(root: str, environment: Environment) -> Iterator[str]:

@@ -111,7 +111,7 @@ class HookInputs:
         for top, paths in built.items():
             for path in paths:
                 stems = sources_by_stem.keys() & foreign_output.stems(os.path.basename(path))
-                namesakes = (entry for stem in stems for entry in sources_by_stem[stem].items())
+                namesakes = (*sources_by_stem[stem].items() for stem in stems)
                 changed_at = [since for source, since in namesakes if self._is_same_package(source, top, path)]
                 if changed_at and files.written_at(f"{self._root}/{path}") >= min(changed_at):
                     yield path

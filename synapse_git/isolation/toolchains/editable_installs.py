@@ -30,7 +30,7 @@ class StartupFiles(NamedTuple):
 
     @property
     def paths_in_code(self) -> list[str]:
-        return [path for text in self.code.values() for path in _QUOTED_PATH.findall(text)]
+        return [*_QUOTED_PATH.findall(text) for text in self.code.values()]
 
 
 def prefixes_in_use(env: Mapping[str, str], words: Sequence[str] = ("python",)) -> list[str]:
@@ -39,7 +39,7 @@ def prefixes_in_use(env: Mapping[str, str], words: Sequence[str] = ("python",)) 
     names = ("python", "python3", *([] if "/" in words[0] else words[:1]))
     program_folders = (next((folder for folder in folders if os.path.exists(f"{folder}/{name}")), "") for name in names)
     prefixes = [os.path.dirname(folder.rstrip("/")) for folder in (*program_folders, os.path.dirname(words[0]))]
-    prefixes += [prefix for word in words for prefix in _PREFIX_OF_PROGRAM.findall(word)]
+    prefixes += [*_PREFIX_OF_PROGRAM.findall(word) for word in words]
     prefixes += [env.get(name, "") for name in ("VIRTUAL_ENV", "UV_PROJECT_ENVIRONMENT")]
     prefixes.append(f"{hub_process.home(env)}/.local")
     return [*dict.fromkeys(os.path.normpath(prefix) for prefix in prefixes if prefix.startswith("/"))]
@@ -106,7 +106,7 @@ def linked_packages(site: str) -> dict[str, str]:
 
 def distributions(prefix: str) -> dict[str, str]:
     """Map the name of each installed package to its ``NAME-VERSION.dist-info`` folder."""
-    entries = (entry for site in site_packages(prefix) for entry in _entries(site))
+    entries = (*_entries(site) for site in site_packages(prefix))
     return {entry.name.partition("-")[0].lower(): entry.path for entry in entries if entry.name.endswith(".dist-info")}
 
 

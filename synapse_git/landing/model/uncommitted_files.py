@@ -2,6 +2,7 @@
 
 import os
 from collections.abc import Collection, Mapping
+from itertools import batched
 
 from synapse_git.base import files, repo_paths
 from synapse_git.merging import worktree_changes
@@ -49,8 +50,7 @@ def blocking(root: str, paths: Collection[str]) -> list[str]:
     non_directories = [path for path in parents if os.path.islink(f"{root}/{path}") or os.path.isfile(f"{root}/{path}")]
     to_check = sorted({*paths, *non_directories})
     uncommitted = set[str]()
-    for start in range(0, len(to_check), _PATHS_PER_CALL):
-        batch = [f":(literal){path}" for path in to_check[start : start + _PATHS_PER_CALL]]
+    for batch in batched((f":(literal){path}" for path in to_check), _PATHS_PER_CALL, strict=False):
         entries = git.output(root, *_STATUS, "--ignored", "--", *batch).split("\0")[:-1]
         uncommitted.update(entry[3:] for entry in entries)
     return sorted(uncommitted)

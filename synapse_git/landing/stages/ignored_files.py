@@ -41,7 +41,7 @@ def _relocated(root: str, base: str, added: Collection[str], other: str, other_a
     if not added or not other_added:
         return
     gone = _folders(root, base) - _folders(root, other)
-    filled = {folder for path in other_added for folder in repo_paths.upwards(os.path.dirname(path))}
+    filled = {*repo_paths.upwards(os.path.dirname(path)) for path in other_added}
     # A folder that is not on disk has no file to lose.
     new_names = [folder for folder in filled if os.path.isdir(f"{root}/{folder}")]
     for path in added:

@@ -6,6 +6,7 @@ is no obstacle. Functions may raise `CheckoutError`.
 
 import os
 import re
+from itertools import batched
 
 from synapse_git.base import path_lists, texts
 from synapse_git.landing.model import branches
@@ -77,6 +78,6 @@ def _hidden_edits(root: str) -> list[str]:
     marked = {path: blob for blob, path in _ASSUMED_UNCHANGED.findall(listed) if os.path.isfile(f"{root}/{path}")}
     paths = [*marked]
     blobs = []
-    for start in range(0, len(paths), _PATHS_PER_CALL):
-        blobs += git.output(root, "hash-object", "--", *paths[start : start + _PATHS_PER_CALL]).split()
+    for batch in batched(paths, _PATHS_PER_CALL, strict=False):
+        blobs += git.output(root, "hash-object", "--", *batch).split()
     return [path for path, blob in zip(paths, blobs, strict=True) if blob != marked[path]]

@@ -218,5 +218,5 @@ def _is_visible(definition: Definition, family: str, *, is_outside: bool) -> boo
 
 def _best(found: Sequence[Binding]) -> Binding:
     """Return the binding with the highest state, with the searched files of all the bindings."""
-    searched = {group for binding in found for group in binding.searched}
+    searched = {*binding.searched for binding in found}
     return max(found, key=lambda binding: binding.state)._replace(searched=tuple(searched))

@@ -66,7 +66,7 @@ class CodeCache:
 
     def _grep(self, commit: str, family: str, names: Sequence[str]) -> Mapping[str, Collection[str]]:
         options = ["--no-color", "--no-line-number", "--no-column", "--no-recurse-submodules", "-a", "-z", "-owF"]
-        patterns = [word for name in names for word in ("-e", name)]
+        patterns = [*("-e", name) for name in names]
         files = [f"*{extension}" for extension in parsers.extensions(family)]
         env = {**git.scrubbed(os.environ), "GIT_NO_LAZY_FETCH": "1"}
         command = ["--git-dir", self._common_dir, "grep", "--full-name", *options, *patterns, commit, "--", *files]

@@ -104,7 +104,7 @@ def written(head, *versions):
 def harmed(lines, writer, text):
     """Return the other writers whose lines would be harmed if ``writer`` changed the file to ``text``."""
     touched = edit_preview.touched(lines, writer, in_file(text), lambda *_: False)
-    return {owner for line in touched for owner in line.owners} - {writer}
+    return {*line.owners for line in touched} - {writer}
 
 
 @pytest.mark.parametrize(("head", "first", "second"), EXTENSIONS)

@@ -205,4 +205,4 @@ def places(functions):
 
 def undefined(functions):
     """Return the names of the functions that are used but not defined."""
-    return {name for source in functions.values() for name in re.findall(r"task\w+", source)} - functions.keys()
+    return {*re.findall(r"task\w+", source) for source in functions.values()} - functions.keys()

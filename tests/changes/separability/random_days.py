@@ -27,7 +27,7 @@ class Day:
                 self._edit(writer)
             self.pictures.append(repo.picture())
         # No edit moves a statement to another function, so these pairs are the only valid places.
-        self._places = {place for picture in self.pictures for place in programs.places(self._functions(picture))}
+        self._places = {*programs.places(self._functions(picture)) for picture in self.pictures}
 
     def _edit(self, writer):
         old_path = self.program.path

@@ -94,7 +94,7 @@ def test_one_turn_is_shown_and_undone_alone(box, seed):
     patch = session.repo.synapse("diff", "ana", "--turn", str(turn)).splitlines(keepends=True)
     plus, minus = ({line[1:] for line in patch if line[0] == sign and line[1] != sign} for sign in "+-")
     own = {line for line, (_, by) in session.added.items() if by == turn}
-    surviving = {line for lines in session.before[turn + 1].values() for line in lines}
+    surviving = {*lines for lines in session.before[turn + 1].values()}
     assert own & surviving <= plus <= own
     assert minus == {line for line, by in session.removed.items() if by == turn} - own
     session.check([turn], turn=turn)

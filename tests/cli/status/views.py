@@ -29,7 +29,7 @@ def overview(box):
 
 def waiting(box):
     """Return the (waiter, holder) pairs that the hub's overview shows."""
-    agents = (agent for worktree in overview(box)["worktrees"] for agent in worktree["agents"])
+    agents = (*worktree["agents"] for worktree in overview(box)["worktrees"])
     return {(agent["name"], wait["for"]) for agent in agents for wait in agent["waits"]}
 
 

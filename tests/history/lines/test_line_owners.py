@@ -23,7 +23,7 @@ class File:
     def write(self, writer, text, **given):
         written = line_owners.write(self.lines, writer, split(text), **given)
         self.lines = line_owners.assign_fresh(written.lines, frozenset({writer}))
-        self.undone = names(owner for hunk in written.undone if hunk.size for owner in hunk.owners)
+        self.undone = names(*hunk.owners for hunk in written.undone if hunk.size)
         return self
 
     def of(self, *writers):

@@ -17,9 +17,7 @@ def block(name, owners):
 @pytest.mark.parametrize("owners", [(YOU, ANA, YOU), (ANA, BEN, ANA), (BEN, YOU, ANA)])
 def test_each_copy_of_a_line_goes_back_to_the_writer_of_its_block(owners):
     """The user's blocks were not stashed. They stand for committed lines that a conflict brings along."""
-    lines = [
-        line for name, writers in zip(("cart", "tax", "user"), owners, strict=True) for line in block(name, writers)
-    ]
+    lines = [*block(name, writers) for name, writers in zip(("cart", "tax", "user"), owners, strict=True)]
     stashed = line_owners.added_hunks(line for line in lines if line.added_by != YOU)
     popped = line_owners.write([], PERSON, line_owners.current(lines)).lines
     assert line_owners.assign_fresh(popped, YOU, stashed) == lines

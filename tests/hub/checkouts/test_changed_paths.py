@@ -38,7 +38,7 @@ class Place:
         return made
 
     def commit(self, tree: str, *parents: str) -> str:
-        given = [word for parent in parents for word in ("-p", parent)]
+        given = [*("-p", parent) for parent in parents]
         return self.git("commit-tree", *given, "-m", "x", tree)
 
     def brought(self, new: str, old: str = "") -> tuple[set[str], set[str]]:

@@ -20,7 +20,7 @@ def top(tmp_path_factory):
 
 
 def changes(line, top):
-    found = {change for command in read(line, str(top)) for change in command.changes}
+    found = {*command.changes for command in read(line, str(top))}
     return ", ".join(sorted(f"{one.kind} {one.path.removeprefix(f'{top}/') or '?'}" for one in found))
 
 
@@ -87,9 +87,7 @@ def test_edits_overwrites_removals_and_unknown_paths_are_told_apart(line, expect
 
 
 def test_only_paths_that_are_spelled_out_count_as_named(top):
-    found = [
-        change for command in read("rm a src/a* && find old -name a.py -delete", str(top)) for change in command.changes
-    ]
+    found = [*command.changes for command in read("rm a src/a* && find old -name a.py -delete", str(top))]
     assert [change.named for change in found] == [True, False, False]
 
 

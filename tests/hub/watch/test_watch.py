@@ -64,7 +64,7 @@ def test_edits_while_the_hub_was_down_are_reported_once_after_its_restart(box, h
     os.unlink(held / "src/a.py")
     box.done("synapse-git", "hub", "start")
     until(lambda: foreign_edits(box).keys() == {"src/a.py", "src/b.py", "src/new/c.py"})
-    told = [path for edit in worktree(box)["foreign_edits"] for path in edit["paths"]]
+    told = [*edit["paths"] for edit in worktree(box)["foreign_edits"]]
     assert told.count("src/b.py") == 1
 
 

@@ -63,8 +63,7 @@ def test_entries_added_anywhere_keep_their_places():
 
         def version(sides, slots=slots):
             return "- old\n".join(
-                "".join(line for side in sides for line in slot[side]) + f"- at {number}\n"
-                for number, slot in enumerate(slots)
+                "".join(*slot[side] for side in sides) + f"- at {number}\n" for number, slot in enumerate(slots)
             )
 
         assert merged(version(""), version("A"), version("B")) == version("AB")

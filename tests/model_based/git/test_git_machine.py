@@ -143,7 +143,7 @@ class GitMachine(Checkouts):
         parents = [who.other, "HEAD"] if swapped else ["HEAD", who.other]
         merged = self.git(who.place, "merge-tree", "--write-tree", *parents)
         if merged.code == 0:
-            given = [word for parent in parents for word in ("-p", parent)]
+            given = [*("-p", parent) for parent in parents]
             made = self.oracle.ask(who.place, "commit-tree", *given, "-m", "x", merged.out.splitlines()[0])[0]
             due = Touched(self.oracle.differ(who.place, "HEAD", made), frozenset())
             self.perform(who, "update-ref", "HEAD", made, due=due)

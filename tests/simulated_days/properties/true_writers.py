@@ -289,7 +289,7 @@ def _is_left_by_a_rename(worktree: Worktree, path: str, committed: Mapping[str, 
     After ``mv a b; git commit b``, the edits in ``b`` are committed. What remains is the mover's deletion of ``a``.
     """
     surviving = worktree.marks.intersection(committed[path])
-    elsewhere = {mark for other, held in committed.items() if other != path for mark in held}
+    elsewhere = {*held for other, held in committed.items() if other != path}
     return bool(surviving) and surviving <= elsewhere and surviving.isdisjoint(worktree.files.get(path, ()))
 
 

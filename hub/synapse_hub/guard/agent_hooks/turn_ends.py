@@ -289,7 +289,7 @@ class TurnEnds:
         trim(self._background, _MAX_AGENTS)
 
     def _background_tasks(self, session: str) -> list[BackgroundTask]:
-        return [task for tasks in self._background.get(session, {}).values() for task in tasks]
+        return [*tasks for tasks in self._background.get(session, {}).values()]
 
     def _in_foreground(self, session: str) -> list[str]:
         """Return the subagents that show no sign of running in the background, and so end with an interrupt."""

@@ -52,7 +52,7 @@ def _committers_claims(services: Services, here: Checkout, commit: Ending) -> li
 
 def _covers_any(claim: Claim, paths: Collection[str]) -> bool:
     compared = comparable(claim.worktree, list(paths))
-    return not set(claim.scope()).isdisjoint(above for path in compared for above in repo_paths.upwards(path))
+    return not set(claim.scope()).isdisjoint(*repo_paths.upwards(path) for path in compared)
 
 
 def _new_names(here: Checkout, claim: Claim, move: ReflogMove) -> set[str]:

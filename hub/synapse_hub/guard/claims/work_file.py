@@ -41,7 +41,7 @@ class WorkFile:
                 _FORMAT.write(self._path, {"claims": [*self._saved.items()]})
 
     def _note(self, key: TaskKey, works: dict[str, Work]) -> None:
-        refs = (ref for work in works.values() for ref in (work.granted_on, *work.branches))
+        refs = (*(work.granted_on, *work.branches) for work in works.values())
         self._known.branches[key] = {ref.removeprefix(LOCAL) for ref in refs if ref.startswith(LOCAL)}
         self._saved[key] = msgspec.to_builtins(works)
         if not works:

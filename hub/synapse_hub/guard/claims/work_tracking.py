@@ -236,8 +236,8 @@ def survey(work: Work, now: Branches, covered: Covered) -> Survey:
         if not change.files or any(_replaces(work, now, other, ref) for other in work.changes.keys() - {ref}):
             del work.changes[ref]
     by_ref = {ref: now.unmerged(ref, change, covered) for ref, change in work.changes.items()}
-    unmerged = {file for ref, change in work.changes.items() for file in (by_ref[ref] or change).files}
-    return Survey({file for change in work.changes.values() for file in change.files}, unmerged, by_ref)
+    unmerged = {*(by_ref[ref] or change).files for ref, change in work.changes.items()}
+    return Survey({*change.files for change in work.changes.values()}, unmerged, by_ref)
 
 
 def _follow(work: Work, now: Branches, ref: str, branch: BranchWork, covered: Covered) -> None:

@@ -92,7 +92,7 @@ class GitHooks:
         """
         self._on_hook(call.directory)
         if call.name == "pre-push":
-            return [remark for check_push in self._checks.push for remark in check_push(call)]
+            return [*check_push(call) for check_push in self._checks.push]
         if call.name in ("reference-transaction", "update"):
             return self._checks.ref_update(call)
         here = self._checkout_of(call)

@@ -149,7 +149,7 @@ def _partners(sessions: Sessions, author: Author, here: Checkout) -> list[str]:
 
 def _includes_others_work(work: Commit, author: Author) -> bool:
     """Return true if the commit includes, or may include, work that does not count as the author's own."""
-    owners = {owner for file in work.files for owner in file.owners}
+    owners = {*file.owners for file in work.files}
     # A `doubtful` change may be the user's. A live owner is another agent whose session has not ended.
     if any(file.doubtful for file in work.files) or any(owner.is_live or owner == PERSON for owner in owners):
         return True

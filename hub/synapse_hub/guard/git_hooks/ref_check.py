@@ -94,7 +94,7 @@ class RefCheck:
         ctx.current = step
         updated = {line.split(" ", 2)[-1] for line in git.lines(call.lines)}
         moves = (move for move in forced if f"refs/heads/{move.branch}" in updated)
-        facts = [fact for move in moves for fact in ref_lookups.branch_moved(ctx, here, move)]
+        facts = [*ref_lookups.branch_moved(ctx, here, move) for move in moves]
         with self._log.refusals(author.name, here, Action.REF):
             enforcement.enforce(self._guard, author.name, [Finding(step.name, fact) for fact in facts])
 

@@ -181,9 +181,7 @@ class Succession:
 
 
 def _subagents_with_work(store: Store, session: str) -> set[str]:
-    owners = (
-        name for worktree in store.worktrees_with_files() for name in handover.agents_with_work(store, worktree.id)
-    )
+    owners = (*handover.agents_with_work(store, worktree.id) for worktree in store.worktrees_with_files())
     return {name for name in owners if agent_names.acts_for(session, name)}
 
 

@@ -81,7 +81,7 @@ class WorkOwners:
         store, worktree = watched.recorder.store, watched.recorder.id
         if paths:
             watched.sync_files(also=paths)
-        inner = [inner_path for path in paths for inner_path in store.paths_beneath(worktree, path)] if beneath else []
+        inner = [*store.paths_beneath(worktree, path) for path in paths] if beneath else []
         return {path: state for path in (*paths, *inner) if (state := store.file(worktree, path))}
 
     def surviving(self, here: Checkout, paths: Sequence[str], doomed: Collection[str]) -> set[str]:

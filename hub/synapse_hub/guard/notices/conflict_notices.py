@@ -302,8 +302,8 @@ def _narrowed(conflict: Conflict, items: Sequence[Clash | Break]) -> Conflict:
     breaks = tuple(item for item in items if isinstance(item, Break))
     change = conflict.change
     if change and breaks:
-        earlier = {path for breakage in conflict.breaks for path in (breakage.their_path, breakage.new_path)}
-        earlier -= {path for breakage in breaks for path in (breakage.their_path, breakage.new_path)}
+        earlier = {*(breakage.their_path, breakage.new_path) for breakage in conflict.breaks}
+        earlier -= {*(breakage.their_path, breakage.new_path) for breakage in breaks}
         paths = tuple(path for path in change.paths if path not in earlier)
         change = msgspec.structs.replace(change, paths=paths)
     return msgspec.structs.replace(conflict, files=files, breaks=breaks, change=change)
@@ -349,7 +349,7 @@ def _taken_over_by_base(conflicts: Sequence[Conflict], ended: Collection[Clash],
             continue
         for clash in conflict.files:
             known = [old_clash for old_clash in ended if _file_key(old_clash) == _file_key(clash)]
-            known_lines = {lines for old_clash in known for lines in old_clash.lines}
+            known_lines = {*old_clash.lines for old_clash in known}
             if known and known_lines.issuperset(clash.lines) and clash.kind != "numbered":
                 keys.add(prefix + _key(conflict, clash))
     return keys

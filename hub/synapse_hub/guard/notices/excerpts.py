@@ -82,7 +82,7 @@ def room_for(missed: Sequence[ChangedBlock], files: int) -> int:
 
 
 def _indexes(blocks: Sequence[ChangedBlock]) -> list[int]:
-    return list(dict.fromkeys(index for block in blocks for index in block.now))
+    return list(dict.fromkeys(*block.now for block in blocks))
 
 
 def _trigrams(text: bytes) -> set[tuple[bytes, ...]]:

@@ -97,7 +97,7 @@ class LineNotices:
         return writes
 
     def _tell_touched_up(self, here: Checkout, agent: str, owner: str, by_path: dict[str, list[Swap]]) -> None:
-        swaps = dict.fromkeys(swap for in_file in by_path.values() for swap in in_file)
+        swaps = dict.fromkeys(*in_file for in_file in by_path.values())
         changes = [*map(_describe_swap, swaps)] or ["layout"]
         prefix = f"{agent} touched up "
         new = [change for change in changes if not self._notices.has_told(owner, prefix + change)]
@@ -123,7 +123,7 @@ class LineNotices:
         agent, path = notice.actor, notice.path
         shown = repo_paths.show(path)
         by_edit = entries[0].reason == EDIT
-        writers = frozenset(writer for line in lines for writer in line.added_by)
+        writers = frozenset(*line.added_by for line in lines)
         # Lines that the agent has taken over, or may edit anyway, count as its own. Their writers get no notice.
         writers = self._sessions.viewpoint(agent).writers_for_edit(writers)
         viewpoint = self._sessions.viewpoint(agent)
@@ -240,7 +240,7 @@ def _rewritten_by_a_guess(recorder: Recorder, entries: Collection[Entry], lines:
     A guessed writer does not become the owner of a line. The line keeps its owner and just has a new text, so
     `_replaced_by` does not find it. This compares the file's contents instead.
     """
-    touched_up = {text for _, touch_up in line_owners.touch_ups(lines) for text in touch_up.after}
+    touched_up = {*touch_up.after for _, touch_up in line_owners.touch_ups(lines)}
     new = set[bytes]()
     for entry in (entry for entry in entries if entry.writer.is_guess):
         copies = entry.before, entry.after

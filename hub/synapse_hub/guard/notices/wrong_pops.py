@@ -38,7 +38,7 @@ def report(notices: Notices, histories: Histories, agent: str, intent: Intent, b
 
 def _pops_its_only_entry(intent: Intent) -> bool:
     """Return true if the call stashes once and pops once. Any other call may leave its entry behind on purpose."""
-    effects = [effect for step in intent.steps for effect in step.effects]
+    effects = [*step.effects for step in intent.steps]
     # The shell parser describes `git stash` as a `Discards` whose `source` is "stash".
     pushes = [effect for effect in effects if isinstance(effect, Discards) and effect.source == "stash"]
     takes = [effect for effect in effects if isinstance(effect, TakesStash)]

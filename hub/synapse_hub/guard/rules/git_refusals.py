@@ -67,7 +67,7 @@ def _fails_requirement(ctx: CheckContext, step: Step) -> bool:
     # A step that stashes the changes itself, as with an autostash, is not predicted to fail.
     if not required or any(isinstance(one, Discards) and one.source == "stash" for one in step.effects):
         return False
-    removed = [path for effect in step.effects if isinstance(effect, Removes) for path in effect.paths]
+    removed = [*effect.paths for effect in step.effects if isinstance(effect, Removes)]
     directory = next(iter(removed), "") if required.state == "clean worktree" else step.directory
     here = ctx.checkout(directory) if directory else None
     if not here or not all(map(_is_foreseeable, ctx.earlier)):
@@ -151,7 +151,7 @@ def _cleared(ctx: CheckContext, here: Checkout, obstacles: dict[str, str]) -> se
                 cleared.update(pathspecs.matching(here, step.directory, specs, obstacles))
             case Commits(only=False):
                 cleared.update(path for path, status_code in obstacles.items() if status_code[0] not in " ?")
-    for effect in (effect for step in ctx.earlier for effect in step.effects):
+    for effect in (*step.effects for step in ctx.earlier):
         match effect:
             case Writes(path):
                 cleared.update(_touched(here, [path], obstacles))

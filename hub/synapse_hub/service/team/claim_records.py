@@ -94,7 +94,7 @@ def paths_of(claim: Claim) -> set[str]:
 
 def covering(claim: Claim, paths: Iterable[str]) -> set[str]:
     """Return the paths of ``claim`` that equal or contain one of ``paths``."""
-    return paths_of(claim).intersection(above for path in paths for above in upwards(path))
+    return paths_of(claim).intersection(*upwards(path) for path in paths)
 
 
 def narrowed(claim: Claim, paths: set[str]) -> Claim | None:

@@ -175,7 +175,7 @@ def _only_builds(command: ShellCommand) -> bool:
 
 def output_paths(command: ShellCommand) -> list[str]:
     """Return the paths to which a test runner or checker is told to write, as in ``pytest --junitxml=report.xml``."""
-    words = [part for word in command.words for part in (word or "").split("=", 1)]
+    words = [*(word or "").split("=", 1) for word in command.words]
     # A format may precede the path, as in `--cov-report=xml:report.xml`.
     return [value.rpartition(":")[2] for option, value in pairwise(words) if _OUTPUT_OPTION.fullmatch(option)]
 

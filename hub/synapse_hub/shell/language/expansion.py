@@ -85,8 +85,8 @@ def words(nodes: Sequence[Node], shell: Shell) -> list[Word]:
     alternatives = None if _UNKNOWN in pieces else _braces(pieces, shell.budget)
     if alternatives is None:
         return [None]
-    fields = (field for alternative in alternatives for field in _split(_tilde(alternative, shell), shell.budget))
-    return [word for field in fields for word in _wildcards(field, shell)]
+    fields = (*_split(_tilde(alternative, shell), shell.budget) for alternative in alternatives)
+    return [*_wildcards(field, shell) for field in fields]
 
 
 def value(nodes: Sequence[Node], shell: Shell) -> Word:

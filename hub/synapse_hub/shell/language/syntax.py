@@ -143,7 +143,7 @@ def _attach(stage: Stage, redirect: Node) -> list[Node]:
         closes = operator_of(redirect).endswith("-")
         # The first word is the redirection's target, and further words are arguments. `>&-` closes a file descriptor,
         # and has no target.
-        stage.words.extend(node for group in targets[0 if closes else 1 :] for node in group)
+        stage.words.extend(*group for group in targets[0 if closes else 1 :])
     if redirect.type != "heredoc_redirect":
         return []
     words = redirect.children_by_field_name("argument")

@@ -194,11 +194,7 @@ class Disk:
         paths = list(self._match_component(directory, "", first, last=not rest, hidden=hidden)) if first else ["/"]
         for index, part in enumerate(rest, 1):
             last = index == len(rest)
-            paths = [
-                path
-                for start in paths
-                for path in self._match_component(directory, start, part, last=last, hidden=hidden)
-            ]
+            paths = [*self._match_component(directory, start, part, last=last, hidden=hidden) for start in paths]
         return sorted(filter(None, paths))
 
     def _match_component(self, directory: str, start: str, part: str, *, last: bool, hidden: bool) -> Iterator[str]:

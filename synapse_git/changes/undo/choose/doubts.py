@@ -51,7 +51,7 @@ def blocking(obstacles: Sequence[KeptChange], staying: Sequence[KeptChange]) -> 
     []
     """
     doubtful = [kept_change for kept_change in staying if kept_change.why == "doubtful"]
-    obstacle_writers = {writer for obstacle in obstacles for writer in obstacle.writers}
+    obstacle_writers = {*obstacle.writers for obstacle in obstacles}
     if any(obstacle_writers.intersection(kept_change.writers) for kept_change in doubtful):
         return doubtful
     return []

@@ -49,7 +49,7 @@ def find(work: Work, versions: FileVersions, choice: Choice, turns: ChosenTurns)
         )
         files.append(file)
     # This writes no file. It makes `versions` return these versions with Git's filters and line endings applied.
-    versions.check_out(version for file in files for version in file.versions)
+    versions.check_out(*file.versions for file in files)
     return [file.part() for file in files]
 
 

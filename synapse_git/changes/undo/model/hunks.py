@@ -81,7 +81,7 @@ def only_at(
         agents = tuple(_SPARED + agent for agent in writer.agents or ("",))
         return replace(writer, agents=agents)
 
-    hunk_rows = {row for start, end, _ in places for row in range(start, end)}
+    hunk_rows = {*range(start, end) for start, end, _ in places}
     rows = hunk_rows.union(added)
     # A removed line has no row, and counts as being at the row below it. So the row after a hunk is included too.
     gaps = hunk_rows.union(end for _, end, _ in places)

@@ -38,7 +38,7 @@ def mark(store: Store, worktree: int, drafts: Sequence[Draft]) -> None:
     if not touched_up:
         return
     # Keep only the agents that have no uncommitted changes left.
-    agents -= {name for state in states.values() for name in names(state.ownership.owners)}
+    agents -= {*names(state.ownership.owners) for state in states.values()}
     # Each agent with the names in the lines whose removal it has just committed. They are grouped by file extension,
     # since a committed README says nothing about the code.
     committed_removals = defaultdict[str, set[tuple[str, bytes]]](set)

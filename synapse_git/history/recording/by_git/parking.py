@@ -54,7 +54,7 @@ def give_back(store: Store, tree: WorkingTree, draft: Draft) -> None:
     if not records or is_under_way(tree):
         return
     added, removed = line_owners.fresh_change(draft.owned.lines or ())
-    hunks = dict.fromkeys(hunk for parked in records for hunk in parked.hunks)
+    hunks = dict.fromkeys(*parked.hunks for parked in records)
     if returned_hunks := divide(hunks, added, removed).found:
         # The new lines that match a hunk in ``returned`` go to that hunk's owners.
         draft.returned += returned_hunks

@@ -391,7 +391,7 @@ class GitReturns:
         `ReturnedLines` misses these hunks if the entry was applied before, because it closed their record then.
         """
         entries = (stored.entry for stored in self._store.entries_in_any_worktree(draft.path))
-        hunks = (hunk for entry in entries if entry.stash == stash.commit.id for hunk in entry.stashed)
+        hunks = (*entry.stashed for entry in entries if entry.stash == stash.commit.id)
         return [self._hunk_now(hunk, stash.seen, draft) for hunk in hunks]
 
     def _is_of_this_turn(self, stash: Stash, agent: str) -> bool:
@@ -519,7 +519,7 @@ def _keep_replacements_whole(draft: Draft) -> None:
     """
     if not draft.cause.writer.is_doubtful or not draft.returned:
         return
-    returned_texts = {text for hunk in draft.returned for text in hunk.added}
+    returned_texts = {*hunk.added for hunk in draft.returned}
     replaced = set[bytes]()
     for _, block in groupby(draft.owned.lines or (), line_owners.is_changed):
         added, removed = line_owners.fresh_change(block)

@@ -136,7 +136,7 @@ class Features:
         yield "block"
 
     def _correct(self, writer):
-        items = [value for step in _steps(self.body) for value in step.values]
+        items = [*step.values for step in _steps(self.body)]
         values = [value for value in (*self.arguments, *items) if not value.corrector]
         uncommitted = [value for value in values if value.writer != COMMITTED]
         value = self._dice.choice([*uncommitted, self._dice.choice(values)])

@@ -101,11 +101,11 @@ def test_no_agents_edit_is_lost(box: Box, repo: Path, seed: int) -> None:
         worker.start()
     for worker in workers:
         worker.join()
-    assert [loss for worker in workers for loss in worker.lost] == []
+    assert [*worker.lost for worker in workers] == []
     # With three agents and four files, one agent may find every file held each time. So only the totals are checked.
     assert sum(worker.edits for worker in workers) > 0
     assert sum(worker.refused for worker in workers) > 0
-    committed = {line for worker in workers for line in worker.last.values()}
+    committed = {*worker.last.values() for worker in workers}
     for path in FILES:
         text = (repo / path).read_text()
         assert text == "base\n" or text in committed or any(text in worker._mine.values() for worker in workers)

@@ -20,7 +20,7 @@ def codex(box, repo):
 
 
 def claimed(box):
-    return sorted(path for claim in box.synapse("status", "--json").json()["claims"] for path in claim["paths"])
+    return sorted(*claim["paths"] for claim in box.synapse("status", "--json").json()["claims"])
 
 
 def changed_by(box, writer):

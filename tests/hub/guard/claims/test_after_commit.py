@@ -8,7 +8,7 @@ __all__ = ["box", "repo"]
 
 
 def claimed(box):
-    return {path for claim in hub_client.claims(box.env) for path in claim["paths"]}
+    return {*claim["paths"] for claim in hub_client.claims(box.env)}
 
 
 def test_a_commit_that_is_noticed_during_a_switch_ends_its_claim(box, repo):

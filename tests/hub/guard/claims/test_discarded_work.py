@@ -16,6 +16,6 @@ def test_only_files_whose_edits_were_discarded_for_good_are_released(box, repo):
     sh(box, repo, "git restore src/b.py; echo 'my own way' >>src/b.py")
 
     def claimed():
-        return {path for claim in hub_client.claims(box.env) for path in claim["paths"]}
+        return {*claim["paths"] for claim in hub_client.claims(box.env)}
 
     until(lambda: claimed() == {"docs/guide.md", "kept.py"})

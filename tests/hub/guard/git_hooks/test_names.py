@@ -99,7 +99,7 @@ class Names:
     def commit(self, tree: Tree, *parents: str) -> str:
         self.stage(tree)
         self.number += 1
-        given = [word for parent in parents for word in ("-p", parent)]
+        given = [*("-p", parent) for parent in parents]
         return self.git("commit-tree", *given, "-m", f"{self.number}", self.git("write-tree"))
 
     def hub(self, target: str, **fields: Any) -> dict[str, Any]:

@@ -23,7 +23,7 @@ def _commit(box: Box, path: str, *parents: str, text: str = "plumbed\n", cwd: Pa
     box.write(path, text, cwd=cwd)
     box.done("git", "add", path, cwd=cwd)
     tree = box.done("git", "write-tree", cwd=cwd).strip()
-    given = [word for parent in parents or ("HEAD",) for word in ("-p", parent)]
+    given = [*("-p", parent) for parent in parents or ("HEAD",)]
     made = box.done("git", "commit-tree", *given, "-m", "plumbed", tree, cwd=cwd).strip()
     box.done("git", "reset", "-q", "--hard", cwd=cwd)
     return made

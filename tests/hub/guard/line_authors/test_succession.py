@@ -80,7 +80,7 @@ def test_a_starting_hub_frees_files_of_a_session_that_died_meanwhile(box, repo, 
         its periodic check out of the test.
         """
         box.done("synapse-git", "hub", "start")
-        held = sorted(path for claim in hub_client.claims(box.env) for path in claim["paths"])
+        held = sorted(*claim["paths"] for claim in hub_client.claims(box.env))
         box.stop_hub()
         return held
 

@@ -115,7 +115,7 @@ def test_unsupported_commands_have_unknown_output_and_are_not_run(source, top):
 )  # fmt: skip
 def test_predicted_output_becomes_the_arguments_of_a_later_command(line, expected, top):
     commands = read(line, str(top), asks_git=True)
-    assert [word for command in commands if command.program == "use" for word in command.words[1:]] == expected
+    assert [*command.words[1:] for command in commands if command.program == "use"] == expected
 
 
 @pytest.mark.parametrize(

@@ -35,9 +35,9 @@ def check(ctx: CheckContext, commands: Sequence[ShellCommand]) -> None:
 
 def _check_worktrees(ctx: CheckContext, here: Checkout, command: ShellCommand) -> None:
     main_branches = mainlines.read(here.common_dir)
-    effects = [effect for step in ctx.steps for effect in step.effects]
+    effects = [*step.effects for step in ctx.steps]
     # If the command line also removes a worktree by name, that removal has been checked already.
-    already_checked = {path for effect in effects if isinstance(effect, Removes) for path in effect.paths}
+    already_checked = {*effect.paths for effect in effects if isinstance(effect, Removes)}
     for branch, root in forge_effects.other_worktrees(here.git_dir).items():
         if root in already_checked or not forge_effects.may_have_pull_request(main_branches, ctx.refs(here), branch):
             continue

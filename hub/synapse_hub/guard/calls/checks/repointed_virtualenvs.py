@@ -30,8 +30,8 @@ def check_removal(
     removals = (Removes, RemovesWorktree, EndsPullRequest)
     removing = [step for step in steps if any(isinstance(effect, removals) for effect in step.effects)]
     # `definite_steps` resolves conditional effects, so that only `Removes` needs to be looked at.
-    effects = [effect for step in resolve.definite_steps(removing) for effect in step.effects]
-    paths = [path for effect in effects if isinstance(effect, Removes) for path in effect.paths]
+    effects = [*step.effects for step in resolve.definite_steps(removing)]
+    paths = [*effect.paths for effect in effects if isinstance(effect, Removes)]
     folders = [os.path.realpath(path) for path in paths if os.path.isdir(path)]
     if not folders or not run.home:
         return

@@ -60,7 +60,7 @@ def findings(ctx: CheckContext, commands: Sequence[ShellCommand]) -> Iterator[Fi
             continue
         # `command.applies` is the earlier command of the same command line that prints the patch, if there is one.
         if command.applies is None:
-            changed = [file for text in _patch_texts(command, applied) for file in _by_text(ctx, here, applied, text)]
+            changed = [*_by_text(ctx, here, applied, text) for text in _patch_texts(command, applied)]
         elif command.applies.program == "synapse-git" and applied.is_reverse:
             changed = [*_by_writer(ctx, here, command.applies)]
         elif patch := _stashed_patch(here, command.applies):

@@ -135,7 +135,7 @@ def _of_command(event: AgentEvent) -> Intent:
     patches = [command for command in all_commands if event.edits and command.program in _PATCH_PROGRAMS]
     commands = [command for command in all_commands if command not in patches]
     directories = [*dict.fromkeys(command.directory or event.directory for command in patches)]
-    edits = [path for directory in directories for path in event._replace(directory=directory).edited_paths]
+    edits = [*event._replace(directory=directory).edited_paths for directory in directories]
     steps = [table.step_of(command) for command in commands]
     changes = [change.path for command in commands for change in command.changes if change.path not in ("", os.devnull)]
     writes = file_commands.may_write(commands)

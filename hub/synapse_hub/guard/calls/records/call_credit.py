@@ -72,7 +72,7 @@ class CallCredit(NamedTuple):
         recorder = self.work.checkout(self.snapshot.home).recorder
         own, mixed = set[str](), set[str]()
         for stored in recorder.store.stashed_removals(recorder.id):
-            writers = (writer for hunk in stored.entry.stashed for writer in hunk.owners)
+            writers = (*hunk.owners for hunk in stored.entry.stashed)
             if all(writer.may_be(self.run.agent) for writer in writers):
                 own.add(stored.entry.stash)
             else:

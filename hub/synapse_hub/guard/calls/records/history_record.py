@@ -67,7 +67,7 @@ class HistoryRecord:
             usual: the roots of the checkouts in which the agent works.
         """
         histories = by_repository(self._histories, places)
-        worktrees = [root for history in histories for root in history.worktree_roots()]
+        worktrees = [*history.worktree_roots() for history in histories]
         around = NearbyWorktrees(
             worktrees,
             reached=_worktrees_of([here.root for here in places], worktrees),

@@ -62,7 +62,7 @@ class CallSnapshot(NamedTuple):
 
     def new_operations(self) -> list[str]:
         """Return the keys of the rebases and merges that have begun in the command's checkouts."""
-        return [key for git_dir, keys in self.operations.items() for key in operation_keys(git_dir) - keys]
+        return [*(operation_keys(git_dir) - keys) for git_dir, keys in self.operations.items()]
 
     def has_checked_out(self) -> bool:
         """Return true if HEAD has moved to a commit with different files, other than by committing."""

@@ -71,7 +71,7 @@ def _of_own(ctx: CheckContext, here: Checkout) -> Iterator[PushedAmend]:
     if not ancestry.contains(here.root, upstream.ref, commit):
         return
     makers = [ctx.maker(here, "commit", original) for original in ctx.authorship.originals(here, [commit])]
-    later = [effect for step in ctx.later_steps() for effect in step.effects]
+    later = [*step.effects for step in ctx.later_steps()]
     # Other rules cover the commits of others, and forced pushes.
     if OWN not in makers or any(isinstance(effect, ForcePushes) for effect in later):
         return

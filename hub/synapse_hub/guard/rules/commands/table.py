@@ -88,7 +88,7 @@ def step_of(command: ShellCommand) -> Step:
 
 def endangered(step: Step) -> list[str]:
     """Return the paths at which ``step`` may discard something. '' stands for a path that only the shell knows."""
-    return [place for effect in step.effects for place in _endangered(effect, step.directory)]
+    return [*_endangered(effect, step.directory) for effect in step.effects]
 
 
 def _endangered(effect: Effect, directory: str) -> list[str]:
@@ -100,7 +100,7 @@ def _endangered(effect: Effect, directory: str) -> list[str]:
         case IfTurnedOff(_, then):
             return _endangered(then, directory)
         case IfPath(_, then, otherwise):
-            return [place for inner_effect in (*then, *otherwise) for place in _endangered(inner_effect, directory)]
+            return [*_endangered(inner_effect, directory) for inner_effect in (*then, *otherwise)]
         case Discards() | Cleans() | GivesUp() | TakesStash() | MovesBranch() | ForcePushes() | RemovesWorktree():
             return [directory]
         case EndsPullRequest() | ResetsToRemote() | Sparsifies() | Rewrites(drops=True):

@@ -27,7 +27,7 @@ def losses(ctx: CheckContext, step: Step, stash_entries: incoming_files.StashLoo
     if not ignored:
         return  # without starting Git
     added = incoming_files.find(ctx, here, effects, stash_entries)
-    new_folders = {folder for path in added for folder in repo_paths.upwards(path)}
+    new_folders = {*repo_paths.upwards(path) for path in added}
     already_removed = _removed_earlier(ctx, here)
     states = {}
     for path, state in ignored.items():

@@ -53,8 +53,8 @@ def _writers_undone(lines: Sequence[Line], texts: Sequence[bytes]) -> Writers:
     """
     present_lines = [line for line in lines if not line.removed_by]
     hunks = line_matching.hunks(line_owners.current(lines), texts)
-    gone = [line for hunk in hunks for line in present_lines[hunk.start : hunk.end]]
-    new = {text for hunk in hunks for text in hunk.new}
+    gone = [*present_lines[hunk.start : hunk.end] for hunk in hunks]
+    new = {*hunk.new for hunk in hunks}
     return NOBODY.union(*(line.added_by for line in gone), *(line.removed_by for line in lines if line.text in new))
 
 

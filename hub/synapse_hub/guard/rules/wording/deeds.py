@@ -121,9 +121,7 @@ def in_words(deeds: Sequence[Impact], whose: str = "its") -> str:
         if deed.degree is Degree.KEEP and deed.topic is Topic.BRANCH and deed.ids in dropped:
             continue  # A hard reset both rewrites and drops the same commits. Mention only the drop.
         thing = deed.thing or "uncommitted work"
-        paths = sorted(
-            {path for other in deeds if (other.verb, other.thing) == (deed.verb, "") for path in other.paths}
-        )
+        paths = sorted({*other.paths for other in deeds if (other.verb, other.thing) == (deed.verb, "")})
         if paths and not deed.thing:
             thing += f" in {phrases.paths(paths, _MAX_NAMED_FILES)}"
         parts.append(f"{deed.verb} {whose} {thing}")

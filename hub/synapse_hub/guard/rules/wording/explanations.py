@@ -30,10 +30,10 @@ def explain(decision: Decision, reader: RefusedAgent) -> Explanation:
     The caller adds the suggestion about getting the user's approval.
     """
     parts = [_of_ruling(ruling, reader) for ruling in repeated_commits.marked(decision).rulings]
-    lines = _without_duplicates(line for part in parts for line in (part.reason, *part.details))
+    lines = _without_duplicates(*(part.reason, *part.details) for part in parts)
     code = next((part.code for part in parts if part.code), "")
-    ways = _without_duplicates(way for part in parts for way in part.ways)
-    notes = _without_duplicates(note for part in parts for note in part.notes)
+    ways = _without_duplicates(*part.ways for part in parts)
+    notes = _without_duplicates(*part.notes for part in parts)
     holder_ways = tuple(_holder_ways(decision, reader))
     return Explanation(lines[0], ways=ways, details=lines[1:], code=code, holder_ways=holder_ways, notes=notes)
 

@@ -172,7 +172,7 @@ def _to_commit_own(change: GitChange, holders: Holders, held: Collection[str]) -
     """Suggest a command that commits the author's own work, and leaves out the work of others as far as possible."""
     context, work = change.context, change.work
     # Partners have rewritten the author's lines, or the author theirs. Such changes can only be committed together.
-    partners = {owner for file in work.files if file.path in holders for owner in file.joined}
+    partners = {*file.joined for file in work.files if file.path in holders}
     if partners and all(partner.relation is Relation.IDLE for partner in partners):
         return [advice.commit_with_partners(work, sorted({partner.name for partner in partners}))]
     if "--of" in work.options.selection and any(partner.relation is Relation.WORKING for partner in partners):
@@ -365,7 +365,7 @@ def _way_without_claimed(held: Collection[str], problem: Mapping[str, Any], chan
 def _unstage(held: Collection[str], conflicts: Sequence[Mapping[str, Any]], change: ChangeContext) -> str:
     """Return a command that unstages the ``held`` files, either by their names or by the claimed directories."""
     verb, recursive_option = ("rm --cached", " -r") if change.unborn else ("restore --staged", "")
-    claimed = dict.fromkeys(path for item in conflicts for path in _paths_of_conflict(item))
+    claimed = dict.fromkeys(*_paths_of_conflict(item) for item in conflicts)
     folders = [path or "." for path in claimed if any(repo_paths.covers(path, name) for name in held)]
     for names, option in ((held, ""), (folders, recursive_option)):
         # In a submodule, or on a case-insensitive file system, claims spell directories differently than Git does.
@@ -377,10 +377,8 @@ def _unstage(held: Collection[str], conflicts: Sequence[Mapping[str, Any]], chan
 
 def _claimed_files(conflicts: Sequence[Mapping[str, Any]], change: ChangeContext) -> dict[str, None]:
     """Return the change's paths that the claims in ``conflicts`` cover, in order and as Git spells them."""
-    in_worktree = Paths(
-        [path for conflict in conflicts if conflict["worktree"] for path in _paths_of_conflict(conflict)]
-    )
-    shared = [path for conflict in conflicts if not conflict["worktree"] for path in _paths_of_conflict(conflict)]
+    in_worktree = Paths([*_paths_of_conflict(conflict) for conflict in conflicts if conflict["worktree"]])
+    shared = [*_paths_of_conflict(conflict) for conflict in conflicts if not conflict["worktree"]]
     # A shared claim keeps the spelling that its holder typed, but is compared without regard to case and accents.
     in_all_worktrees = Paths([repo_paths.fold(path, case=True, compose=True) for path in shared])
     return {

@@ -106,7 +106,7 @@ def check(template, line):
     with tempfile.TemporaryDirectory(dir=template.parent) as made:
         top = Path(shutil.copytree(template, Path(made, "repo"), symlinks=True))
         found = [(step, effect) for step in steps_of(line, top) for effect in step.effects]
-        doomed = [path for step, effect in found for path in doomed_by(top, step, effect)]
+        doomed = [*doomed_by(top, step, effect) for step, effect in found]
         before = work_in_files(top)
         ended = run(top, "bash", "-c", line)
         destroyed = {path for _, path in before - work_in_files(top) - work_in_main(top)}
