@@ -9,6 +9,9 @@ import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
+lazy import logging
+
+lazy import msgspec
 
 from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
@@ -54,6 +57,28 @@ class Format(NamedTuple):
         # Read the file only to raise `NewerFile`.
         self.read(path)
         files.remove(path)
+
+    def load[Contents](self, path: str, kind: type[Contents]) -> Contents | None:
+        """Read a file that the hub can do without. Return None if it is missing, damaged or newer."""
+        try:
+            return msgspec.convert(fields, kind) if (fields := self.read(path)) else None
+        except (NewerFile, msgspec.ValidationError) as error:
+            logging.getLogger("synapse_hub").warning("%s is ignored: %s", path, error)
+            return None
+
+    def store(self, path: str, contents: msgspec.Struct | None) -> bool:
+        """Write a file for `load`, or remove it for None. Return false if the caller should try again later."""
+        try:
+            # A newer file stays as it is, and trying again would not change that.
+            with suppress(NewerFile):
+                if contents:
+                    self.write(path, msgspec.to_builtins(contents))
+                else:
+                    self.remove(path)
+        except OSError as error:
+            logging.getLogger("synapse_hub").warning("%s cannot be written: %s", path, error)
+            return False
+        return True
 
     def expire(self, folder: str, age_s: float, is_in_use: Callable[[str], bool] = lambda _: False) -> None:
         """Delete the files in ``folder`` that are older than ``age_s``, including temporary files.

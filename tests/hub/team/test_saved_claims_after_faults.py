@@ -81,3 +81,13 @@ def test_a_claim_counts_again_when_the_clock_is_corrected(hubs):
         member.ahead_s = ahead_s
         member.known.follow_clock()
         assert member.knows_claim()
+
+
+def test_files_of_a_later_release_are_neither_read_nor_replaced(hubs, tmp_path):
+    newer = [tmp_path / "b" / name for name in (known_claims.FILE, claim_records.FILE)]
+    for path in newer:
+        path.write_text('{"format": 2}')
+    assert not Restarted(hubs.b).knows_claim()
+    KnownClaims(hubs.b.services, hubs.b.directory).save()
+    claim_records.write(hubs.b.directory, [])
+    assert [path.read_text() for path in newer] == ['{"format": 2}'] * 2

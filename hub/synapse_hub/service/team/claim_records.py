@@ -10,10 +10,11 @@ import msgspec
 from msgspec.structs import replace
 
 from synapse_git.base.repo_paths import ROOT, WirePath, from_wire, paths_to_wire, upwards
+from synapse_git.base.versioned_files import Format
 from synapse_hub.core.claim import Claim
-from synapse_hub.service.team import saved_files
 
 FILE = "team-claims.json"
+_FORMAT = Format(version=1, max_bytes=256 << 20)
 
 
 class ClaimRecord(msgspec.Struct, frozen=True):
@@ -113,20 +114,20 @@ def _encoded(paths: Iterable[str]) -> tuple[WirePath, ...]:
     return tuple(paths_to_wire(sorted(paths)))
 
 
-class _Stored(saved_files.Stored):
+class _Stored(msgspec.Struct):
     records: Sequence[ClaimRecord]
 
 
 def read(directory: str) -> Sequence[ClaimRecord]:
     """Read the saved records.
 
-    A damaged file is logged and ignored. That is safe, since without the records, claims only last longer.
+    A damaged or newer file is ignored. That is safe, since without the records, claims only last longer.
     """
-    stored = saved_files.read(f"{directory}/{FILE}", _Stored)
+    stored = _FORMAT.load(f"{directory}/{FILE}", _Stored)
     return stored.records if stored else ()
 
 
 def write(directory: str, records: Iterable[ClaimRecord]) -> bool:
     """Replace the file. After a failure, log it and return false."""
     kept = [replace(record, claim=replace(record.claim, checkpoint=None)) for record in records]
-    return saved_files.write(f"{directory}/{FILE}", _Stored(saved_files.FORMAT, kept) if kept else None)
+    return _FORMAT.store(f"{directory}/{FILE}", _Stored(kept) if kept else None)

@@ -14,12 +14,13 @@ import math
 import msgspec
 from msgspec.structs import replace
 
+from synapse_git.base.versioned_files import Format
 from synapse_hub.peers.feed_lines import Claimed
 from synapse_hub.peers.lease_cache import CachedClaim, ClockReading, shifted
 from synapse_hub.service.services import Services
-from synapse_hub.service.team import saved_files
 
 FILE = "known-claims.json"
+_FORMAT = Format(version=1, max_bytes=256 << 20)
 # While no claim changes, the time of the last contact is saved only this often.
 _HEARD_STEP_S = 60
 # A smaller change of the wall clock is ignored.
@@ -33,7 +34,7 @@ class _Heard(msgspec.Struct):
     claims: list[Claimed]
 
 
-class _Stored(saved_files.Stored):
+class _Stored(msgspec.Struct):
     owners: dict[str, _Heard]
 
 
@@ -50,7 +51,7 @@ class KnownClaims:
 
     def restore(self) -> None:
         """Put the saved claims into the lease cache. Call this once hub.toml is loaded, and before any feed is read."""
-        stored, now = saved_files.read(self._path, _Stored), self._services.moment()
+        stored, now = _FORMAT.load(self._path, _Stored), self._services.moment()
         ahead_s = self._ahead_s = now.lease - now.wall
         for owner, heard in stored.owners.items() if stored else ():
             if namespaces := self._services.team.shared_with(owner):
@@ -81,7 +82,7 @@ class KnownClaims:
         current = {owner: (claims, heard_at.wall // _HEARD_STEP_S) for owner, (claims, heard_at) in known.items()}
         if current != self._saved:
             owners = {owner: _by_wall_clock(claims, heard_at) for owner, (claims, heard_at) in known.items()}
-            if saved_files.write(self._path, _Stored(saved_files.FORMAT, owners) if owners else None):
+            if _FORMAT.store(self._path, _Stored(owners) if owners else None):
                 self._saved = current
 
 
