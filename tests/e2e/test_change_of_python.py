@@ -11,7 +11,7 @@ from synapse_hooks.agents import configuration
 from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import Moment
 from tests.support.hooking import allowed, claim, refused, script
-from tests.support.releases import OLDEST_PEER, RELEASES, Installation
+from tests.support.releases import RELEASES, Installation
 from tests.support.waiting import until
 
 
@@ -61,7 +61,7 @@ def test_hooks_keep_working_without_any_command(box, tmp_path):
     assert_guarded_after_a_reboot(box)
 
 
-@pytest.mark.parametrize("release", [OLDEST_PEER, RELEASES[-1]])
+@pytest.mark.parametrize("release", RELEASES[-2:])
 def test_the_first_hub_repairs_the_hooks_of_an_earlier_release(box, tmp_path, release):
     program = install(box, tmp_path / "program", release)
     box.stop_hub()

@@ -26,7 +26,7 @@ from urllib.parse import urlencode
 import msgspec
 from msgspec.structs import replace
 
-from synapse_git.base import skew, texts
+from synapse_git.base import texts
 from synapse_git.base.constants import OWNER_DEADLINE_SECONDS
 from synapse_hub.async_writer import transact
 from synapse_hub.core.claim import peer_of
@@ -134,7 +134,8 @@ class Transfers:
             entry = self.entry(namespace)
             if entry.owner == self._team.id:
                 self._check_giving(namespace, entry, heir)
-                await self._check_heir(namespace, entry, heir)
+                # Step 1: part 0 only asks whether the heir could take over the team with its current settings.
+                await self._ask_to_inherit(heir, TeamInheritBody(namespace=namespace, term=entry.term + 1, part=0))
                 await self._freeze(namespace, heir)
             elif entry.owner != heir:
                 raise Rejected(
@@ -161,15 +162,6 @@ class Transfers:
                 f"{heir} is not a member of {namespace} that listens for other hubs",
                 "Have it join, and listen: synapse-git team join URL --listen HOST:PORT",
             )
-
-    async def _check_heir(self, namespace: str, entry: Namespace, heir: str) -> None:
-        """Ask ``heir`` whether it could take over the team with its current settings (step 1)."""
-        answer = await self._ask_to_inherit(heir, TeamInheritBody(namespace=namespace, term=entry.term + 1, part=0))
-        # A hub ignores the fields of a claim that it does not know, so it would make these claims plain ones.
-        claims = holdings_of(self._hub.state, namespace, self._hub.now()).claims
-        if any(claim.until_merged for claim in claims) and not answer.get("keeps_until_merged"):
-            detail = f"{heir} runs a release that cannot end a claim at its merge"
-            raise Rejected("INVALID_REQUEST", detail, skew.upgrade_advice(heir))
 
     async def _freeze(self, namespace: str, heir: str) -> None:
         """Write ``heir`` into hub.toml as the owner, so that this hub stops granting claims (step 2)."""

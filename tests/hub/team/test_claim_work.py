@@ -9,10 +9,9 @@ from synapse_hub.core.commands import HandOff, ReportWork
 from synapse_hub.core.work_report import MAX_REPORTED_FILES, ReportedFile, WorkReport
 from synapse_hub.service.team.claim_work import end_as_merged, send_report
 from tests.hub.services import take
-from tests.hub.team.hosts import PROMPTLY_S, Host, join, origin, start_team
+from tests.hub.team.hosts import Host, join, origin, start_team
 from tests.hub.team.two_hubs import NAMESPACE, pair
-from tests.support.releases import OLDEST_PEER, Installation
-from tests.support.waiting import until
+from tests.support.releases import RELEASES, Installation
 
 KEY = (NAMESPACE, "login")
 FILE = ReportedFile("src/a.py", "100644", "a" * 40)
@@ -177,29 +176,18 @@ def test_a_merge_does_not_end_a_plain_claim(hubs):
 def releases(box, tmp_path):
     """A host with the last release, and one with this release. Neither is in a team yet."""
     with Host(tmp_path, "old") as old, Host(tmp_path, "new") as new:
-        Installation(tmp_path / "program", OLDEST_PEER).activate(old)
+        Installation(tmp_path / "program", RELEASES[-1]).activate(old)
         upstream = origin(box)
         for host in (old, new):
             host.clone(upstream)
         yield old, new
 
 
-def test_an_owner_of_the_last_release_grants_plain_claims_and_is_to_be_upgraded_for_more(releases):
-    old, new = releases
-    assert join(new, *start_team(old)).code == 0
-    assert "report" not in new.synapse("claim", "docs", "--json", agent="ana").json()
-    refused = new.synapse("claim", "src", "--until-merged", agent="ana")
-    assert refused.code and "Upgrade synapse-git on old" in refused.text, refused.text
-    assert old.synapse("check", "src", agent="ben").code == 0
-
-
-def test_a_member_of_the_last_release_has_no_reports_and_cannot_inherit_a_claim_until_a_merge(releases):
-    old, new = releases
-    assert join(old, *start_team(new), "--listen", "127.0.0.1:0").code == 0
-    assert "report" not in old.synapse("claim", "docs", "--json", agent="ana").json()
-    assert "report" in new.synapse("claim", "src", "--until-merged", "-t", "login", "--json", agent="ana").json()
-    until(lambda: "login" in old.synapse("status", "--all-hosts").out, PROMPTLY_S)
-    refused = new.synapse("team", "transfer", NAMESPACE, "old")
-    assert refused.code and "Upgrade synapse-git on old" in refused.text, refused.text
-    new.done("synapse-git", "release", "-t", "login", agent="ana")
-    new.done("synapse-git", "team", "transfer", NAMESPACE, "old")
+@pytest.mark.parametrize("owner_name", ["old", "new"])
+def test_a_claim_until_a_merge_survives_a_transfer_between_releases(releases, owner_name):
+    owner, member = releases if owner_name == "old" else reversed(releases)
+    assert join(member, *start_team(owner), "--listen", "127.0.0.1:0").code == 0
+    assert "report" in member.synapse("claim", "src", "--until-merged", "-t", "login", "--json", agent="ana").json()
+    owner.done("synapse-git", "team", "transfer", NAMESPACE, member.name)
+    (claim,) = member.synapse("status", "--json").json()["claims"]
+    assert claim["until_merged"]

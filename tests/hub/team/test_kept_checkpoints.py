@@ -4,7 +4,7 @@ import pytest
 
 from tests.hub.team.hosts import NAMESPACE, Host, invite, join, origin, start_team
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.support.releases import OLDEST_PEER, Installation
+from tests.support.releases import RELEASES, Installation
 
 RUN = ("run", "-t", "mailing", "NEWS", "--", "sh", "-c")
 
@@ -114,7 +114,7 @@ def test_a_checkpoint_moves_later_if_the_owner_is_away(hosts):
 def test_a_checkpoint_moves_to_an_owner_of_the_last_release(box, tmp_path):
     upstream = origin(box)
     with Host(tmp_path, "old") as owner, Host(tmp_path, "new") as member:
-        Installation(tmp_path / "program", OLDEST_PEER).activate(owner)
+        Installation(tmp_path / "program", RELEASES[-1]).activate(owner)
         owner.clone(upstream)
         member.clone(upstream)
         fail_at(member, 500)

@@ -4,10 +4,8 @@ The functions work on a team's owner, on a member, and without a team. Call them
 `send_report` and `end_as_merged` return '' on success, and otherwise the reason of the refusal, such as STALE_EPOCH.
 """
 
-import os
 from collections.abc import Collection
 
-import msgspec
 from msgspec.structs import replace
 
 from synapse_git.base.constants import HUB_AGENT
@@ -18,8 +16,6 @@ from synapse_hub.core.commands import EndMerged, FollowRename, HubCommand, Repor
 from synapse_hub.core.events import made_from
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.core.work_report import WorkReport
-from synapse_hub.peers.forwarding import ForwardedRequest
-from synapse_hub.service.callers import of_user
 from synapse_hub.service.services import Services
 
 # The name under which a hub ends another machine's claim.
@@ -29,13 +25,13 @@ _PROVER = "merge-check"
 async def send_report(services: Services, claim: Claim, report: WorkReport) -> str:
     """Replace the report of a claim that an agent of this machine holds.
 
-    Do nothing if the claim has no report: it is in no team, or an owner that knows no reports has granted it.
+    Do nothing if the claim has no report: it is in no team, or 0.17.0 has granted it.
     """
     while not report.fits():
         report = replace(report, files=report.files[: len(report.files) // 2], has_further_work=True)
     if claim.report in (None, report):
         return ""
-    refusal = await _submit(services, "team/work", made_from(claim, ReportWork, agent=claim.owner, report=report))
+    refusal = await _submit(services, made_from(claim, ReportWork, agent=claim.owner, report=report))
     return refusal.reason if refusal else ""
 
 
@@ -48,7 +44,7 @@ async def end_as_merged(services: Services, claim: Claim) -> str:
     names = services.team.names
     is_own = claim.key in services.claims.state().claims and names.host(claim.owner) == names.me
     command = made_from(claim, EndMerged, agent=claim.owner if is_own else _PROVER)
-    refusal = await _submit(services, "team/merged", command)
+    refusal = await _submit(services, command)
     await services.claims.refresh()
     return refusal.reason if refusal else ""
 
@@ -58,7 +54,7 @@ async def add_renamed(services: Services, claim: Claim, paths: Collection[str], 
     why = "it belongs to a run"
     if not claim.process:
         command = made_from(claim, FollowRename, agent=claim.owner, epoch=None, paths=tuple(paths))
-        refusal = await _submit(services, "team/renamed", command)
+        refusal = await _submit(services, command)
         if refusal is None:
             # The paths of `claim --shared` belong to no worktree.
             await services.claims.note_taken(claim.key, worktree if services.claims.taken_in(claim) else "", paths)
@@ -68,17 +64,7 @@ async def add_renamed(services: Services, claim: Claim, paths: Collection[str], 
     await services.transact(SendMessage(agent=HUB_AGENT, to=claim.owner, body=text))
 
 
-async def _submit(services: Services, verb: str, command: HubCommand) -> Refusal | None:
+async def _submit(services: Services, command: HubCommand) -> Refusal | None:
     await services.peer_feeds.wait_for_feeds(command.namespace)
     ownership = services.team.resolve(command.namespace)
-    if ownership.refusal:
-        return ownership.refusal
-    if ownership.kind != "remote":
-        outcome = (await services.transact(command)).outcome
-        return outcome if isinstance(outcome, Refusal) else None
-    body = replace(command, paths=paths_to_wire(command.paths)) if isinstance(command, FollowRename) else command
-    request = ForwardedRequest(verb, msgspec.json.encode(body), command, of_user(os.geteuid()))
-    reply = await services.forwarder.forward(ownership.owner, request)
-    if isinstance(reply, Refusal):
-        return reply
-    return Refusal(reply.reason, str(reply.document.get("detail"))) if reply.reason else None
+    return ownership.refusal or await services.forwarder.submit(ownership.remote_owner, command)

@@ -9,19 +9,13 @@ the owner was unreachable.
 
 import os
 
-import msgspec
-from msgspec.structs import replace
-
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.constants import AUTOMATIC_TTL_SECONDS
-from synapse_git.base.repo_paths import paths_to_wire
 from synapse_git.client.claiming import RESERVATION
 from synapse_hub.core.automatic_claims import local_namespace, task_name
 from synapse_hub.core.claim import Claim, comparable
 from synapse_hub.core.commands import TakeClaim
 from synapse_hub.core.foreign_edits import claims_at
-from synapse_hub.core.refusals import Decided
-from synapse_hub.peers.forwarding import ForwardedRequest
 from synapse_hub.service.callers import of_user
 from synapse_hub.service.services import Services
 from synapse_hub.service.team.claim_records import narrowed, paths_of
@@ -73,7 +67,7 @@ async def _lock(services: Services, hold: Claim, namespace: str) -> None:
 
 async def _move(services: Services, claim: Claim, namespace: str, tree: str) -> None:
     """Claim the paths of ``claim`` in ``tree`` of ``namespace``. If that succeeds, release ``claim``."""
-    ownership, paths, principal = services.team.resolve(namespace), paths_of(claim), of_user(os.geteuid())
+    ownership, paths = services.team.resolve(namespace), paths_of(claim)
     is_remote = ownership.kind == "remote"
     take = TakeClaim(
         agent=claim.owner,
@@ -83,14 +77,11 @@ async def _move(services: Services, claim: Claim, namespace: str, tree: str) -> 
         paths=tuple(sorted(paths)),
         ttl_s=AUTOMATIC_TTL_SECONDS,
         add=True,
+        principal=of_user(os.geteuid()),
     )
-    if is_remote:
-        body = msgspec.json.encode(replace(take, paths=paths_to_wire(sorted(paths))))
-        reply = await services.forwarder.forward(ownership.owner, ForwardedRequest("claim", body, take, principal))
-        if reply.reason:
+    if await services.forwarder.submit(ownership.remote_owner, take):
+        if is_remote:
             services.claims.note_unanswered(claim.owner, namespace, paths)
-            return
-    elif not isinstance((await services.transact(replace(take, principal=principal))).outcome, Decided):
         return
     await services.claims.note_taken((namespace, take.task_id), claim.worktree, paths)
     # Some paths may have been released while the request was under way. Release those in the new claim too.

@@ -6,11 +6,8 @@ and finds no checkpoint there, it starts over. The checkpoint of a live claim mo
 Spec: INV-CR-3
 """
 
-import os
 from collections.abc import Collection
 from typing import Any
-
-import msgspec
 
 from synapse_git.agents import agent_names
 from synapse_git.base.constants import MINIMUM_TTL_SECONDS, NAMES_TREE
@@ -18,8 +15,6 @@ from synapse_git.client.claiming import new_task
 from synapse_hub.core.commands import ReleaseClaim, SaveCheckpoint, TakeClaim
 from synapse_hub.core.handover import KeepCheckpoint
 from synapse_hub.core.refusals import Refusal
-from synapse_hub.peers.forwarding import ForwardedRequest
-from synapse_hub.service.callers import of_user
 from synapse_hub.service.services import Services
 
 
@@ -50,15 +45,14 @@ async def _offer(services: Services, namespace: str, task: str, ended_at: float,
 async def _send(services: Services, owner: str, namespace: str, task: str, data: Any) -> bool:
     """Save a checkpoint at the team's ``owner``, which accepts one only from the task's holder."""
     holder: dict[str, Any] = {"agent": agent_names.person(), "namespace": namespace, "task_id": task}
-    commands = {
+    commands = (
         # Claim a new name instead of files, so that the claim conflicts with nobody's paths.
-        "claim": TakeClaim(**holder, worktree=NAMES_TREE, paths=(new_task(),), ttl_s=MINIMUM_TTL_SECONDS),
-        "checkpoint": SaveCheckpoint(**holder, data=data),
+        TakeClaim(**holder, worktree=NAMES_TREE, paths=(new_task(),), ttl_s=MINIMUM_TTL_SECONDS),
+        SaveCheckpoint(**holder, data=data),
         # Only a forced release keeps the checkpoint.
-        "release": ReleaseClaim(**holder, force=True, reason_text="its checkpoint has moved here"),
-    }
-    for verb, command in commands.items():
-        request = ForwardedRequest(verb, msgspec.json.encode(command), command, of_user(os.geteuid()))
-        if (await services.forwarder.forward(owner, request)).reason:
+        ReleaseClaim(**holder, force=True, reason_text="its checkpoint has moved here"),
+    )
+    for command in commands:
+        if await services.forwarder.submit(owner, command):
             return False
     return True

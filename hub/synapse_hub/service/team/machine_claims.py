@@ -11,23 +11,22 @@ Nothing is granted here. Spec: INV-MH-2
 """
 
 import asyncio
-import os
 import time
 from collections.abc import Awaitable, Callable, Collection, Iterator
 from typing import Any
 
-import msgspec
 from msgspec.structs import replace
 
 from synapse_git.base.bounded import trim
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.constants import NAMES_TREE
+from synapse_git.base.repo_paths import from_wire
 from synapse_hub.async_writer import transact
 from synapse_hub.core.automatic_claims import paths_within
 from synapse_hub.core.claim import Claim, TaskKey, TreeKey, comparable, tree_key
 from synapse_hub.core.commands import EndFinished, HandOff, ReleaseClaim, TakeClaim, TaskCommand
 from synapse_hub.core.state import State, with_claim
-from synapse_hub.peers.forwarding import ForwardedRequest, Forwarder
+from synapse_hub.peers.forwarding import Forwarder
 from synapse_hub.peers.lease_cache import LeaseCache
 from synapse_hub.peers.membership import Membership
 from synapse_hub.service.team import claim_records
@@ -369,13 +368,13 @@ class MachineClaims:
         # If the owner has not reported on the task since this hub started, the task may have a checkpoint that the
         # record lacks.
         is_known = not self.silent_owner(claim.key)
-        verb, command = _next_step(record, keeps_checkpoint=claim.checkpoint is not None or not is_known)
-        if ownership.kind == "remote":
-            request = ForwardedRequest(verb, msgspec.json.encode(command), command, f"uid:{os.geteuid()}")
-            return (await self._forwarder.forward(ownership.owner, request)).reason
+        command = _next_step(record, keeps_checkpoint=claim.checkpoint is not None or not is_known)
         finished = comparable(claim.worktree, [*claim_records.decoded(record.finished)])
-        local_command = EndFinished(task=claim.key, paths=tuple(finished)) if finished else command
-        return getattr((await transact(self._hub, local_command)).outcome, "reason", "")
+        if finished and ownership.kind != "remote":
+            ended = await transact(self._hub, EndFinished(task=claim.key, paths=tuple(finished)))
+            return getattr(ended.outcome, "reason", "")
+        refusal = await self._forwarder.submit(ownership.remote_owner, command)
+        return refusal.reason if refusal else ""
 
     def _announce_ends(self, before: ClaimRecord, after: ClaimRecord | None) -> None:
         for worktree in before.origins:
@@ -404,11 +403,8 @@ def _part_in(record: ClaimRecord, worktree: str) -> Claim | None:
     return narrowed(replace(claim, worktree=worktree), record.paths_in(worktree))
 
 
-def _next_step(record: ClaimRecord, *, keeps_checkpoint: bool) -> tuple[str, TaskCommand]:
-    """Return the route and body of the next request for a record.
-
-    An owner understands these requests whichever version of synapse-git it runs.
-    """
+def _next_step(record: ClaimRecord, *, keeps_checkpoint: bool) -> TaskCommand:
+    """Return the command for the next pending step of a record."""
     claim, remaining = record.claim, record.remaining()
     # The epoch identifies this grant of the task. It keeps a delayed request from releasing a newer claim.
     task: dict[str, Any] = {
@@ -421,9 +417,9 @@ def _next_step(record: ClaimRecord, *, keeps_checkpoint: bool) -> tuple[str, Tas
         # A normal release by the holder drops the task's checkpoint, but a forced release keeps it. Spec: INV-CR-3
         if keeps_checkpoint:
             task |= {"force": True, "reason_text": "ended"}
-        return "release", ReleaseClaim(**task)
+        return ReleaseClaim(**task)
     # To release only some paths, claim the task again with the remaining paths.
     if record.finished:
-        task["paths"] = remaining.paths
-        return "claim", TakeClaim(**task)
-    return "handoff", HandOff(**task, to=record.heir)
+        task["paths"] = tuple(map(from_wire, remaining.paths))
+        return TakeClaim(**task)
+    return HandOff(**task, to=record.heir)

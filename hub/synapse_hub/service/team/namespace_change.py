@@ -9,7 +9,7 @@ import os
 from collections.abc import Sequence
 from typing import Any
 
-import msgspec
+from msgspec.structs import replace
 
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.constants import DEFAULT_TTL_SECONDS, HUB_AGENT, LANDING_QUEUE, NAMES_TREE
@@ -24,14 +24,12 @@ from synapse_hub.core.commands import (
     SaveCheckpoint,
     SendMessage,
     TakeClaim,
-    TaskCommand,
     UpdateTask,
     YieldClaims,
 )
 from synapse_hub.core.decide import decide
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.core.state import apply_all
-from synapse_hub.peers.forwarding import ForwardedRequest
 from synapse_hub.peers.joining import LocalRepository
 from synapse_hub.service.callers import of_user
 from synapse_hub.service.services import Services
@@ -144,35 +142,15 @@ def _adoption(claim: Claim, namespace: str, tree: str) -> AdoptClaim:
 async def _claim_at(services: Services, owner: str, claim: Claim, namespace: str, tree: str) -> Refusal | None:
     """Ask the hub ``owner`` ('' for this hub) to grant a copy of ``claim``, with its checkpoint and status."""
     take = _adoption(claim, namespace, tree).take
-    task: dict[str, Any] = {"agent": claim.owner, "namespace": namespace, "task_id": claim.task_id}
-    fields = {"worktree": tree, "ttl_s": claim.ttl_s, "note": claim.note, "add": True, "paths": claim.paths}
-    if claim.process:
-        fields["process"] = claim.process
-    if claim.process or claim.kind is ClaimKind.COMMAND:
+    if owner and (claim.process or claim.kind is ClaimKind.COMMAND):
         # The owner cannot see when the process ends, so limit the lease.
-        fields["ttl_s"] = min(claim.ttl_s, DEFAULT_TTL_SECONDS)
-    if claim.origin:
-        fields["origin"] = claim.origin
-    if claim.until_merged:
-        fields["until_merged"] = True
-
-    async def send(verb: str, command: TaskCommand, body_fields: dict[str, Any]) -> Refusal | None:
-        if not owner:
-            outcome = (await services.transact(command)).outcome
-            return outcome if isinstance(outcome, Refusal) else None
-        request = ForwardedRequest(verb, msgspec.json.encode(task | body_fields), command, take.principal)
-        reply = await services.forwarder.forward(owner, request)
-        if isinstance(reply, Refusal):
-            return reply
-        if reply.reason:
-            return Refusal(reply.reason, str(reply.document.get("detail")), str(reply.document.get("fix", "")))
-        return None
-
-    refusal = await send("claim", take, fields)
+        take = replace(take, ttl_s=min(claim.ttl_s, DEFAULT_TTL_SECONDS))
+    task: dict[str, Any] = {"agent": claim.owner, "namespace": namespace, "task_id": claim.task_id}
+    refusal = await services.forwarder.submit(owner, take)
     if not refusal and claim.checkpoint is not None:
-        refusal = await send("checkpoint", SaveCheckpoint(**task, data=claim.checkpoint), {"data": claim.checkpoint})
+        refusal = await services.forwarder.submit(owner, SaveCheckpoint(**task, data=claim.checkpoint))
     if not refusal and claim.status != "claimed":
-        refusal = await send("task_update", UpdateTask(**task, status=claim.status), {"status": claim.status})
+        refusal = await services.forwarder.submit(owner, UpdateTask(**task, status=claim.status))
     if not refusal:
         await _note_origin(services, claim, namespace)
     return refusal
@@ -235,8 +213,7 @@ async def _convert_at_owner(
             for copied, _ in moves[: index + 1]:
                 if (namespace, copied.task_id) not in held_before:
                     release = ReleaseClaim(agent=copied.owner, namespace=namespace, task_id=copied.task_id)
-                    request = ForwardedRequest("release", msgspec.json.encode(release), release, copied.principal)
-                    await services.forwarder.forward(owner, request)
+                    await services.forwarder.submit(owner, release)
             return refusal
     for claim, _ in moves:
         services.waiters.interrupt(claim.namespace)
