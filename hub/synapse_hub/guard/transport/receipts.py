@@ -55,13 +55,19 @@ class Receipt:
         """Return true if any action is waiting for the delivery."""
         return bool(self._actions) and not self._is_cancelled
 
-    def check_hook(self) -> None:
+    def check_hook(self, *, is_last_attempt: bool = False) -> None:
         """Cancel the receipt if the hook has died.
 
         Call this just before sending the answer. Afterwards is too late, since a hook exits once it has its answer.
+
+        A hook that has given up on the pipe asks again on the socket, which is the last attempt. The pipe's thread may
+        get here only after the hook has that answer and has exited. So nothing is checked after the last attempt.
         """
-        if self.has_actions() and self._hook_pid and not processes.is_running(self._hook_pid, ""):
-            self.cancel()
+        with self._lock:
+            if self.has_actions() and self._hook_pid and not processes.is_running(self._hook_pid, ""):
+                self.cancel()
+            if is_last_attempt:
+                self._hook_pid = 0
 
     def close(self, *, delivered: bool) -> None:
         """Finish one attempt to send the answer, and run the actions if it was ``delivered``.

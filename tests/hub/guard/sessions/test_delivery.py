@@ -14,6 +14,7 @@ import pytest
 from synapse_git.agents.comments import Comment, Unread
 from synapse_git.base import files, processes
 from synapse_hooks.agents import configuration
+from synapse_hub.guard.transport.receipts import Receipt
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.hooking import wait_long_at_the_pipe
 from tests.support.waiting import until
@@ -116,6 +117,18 @@ def test_an_answer_too_late_for_the_pipe_arrives_once_on_the_socket(box, agent):
         first = hook.communicate()[0]
     assert "has undone" in first
     assert has_all_once(first + agent.run("true").told)
+
+
+def test_a_hook_that_exits_with_the_sockets_answer_is_not_taken_for_killed():
+    """On a busy machine, the pipe's thread looks for the hook only after the socket has answered it."""
+    receipt, recorded = Receipt(), []
+    receipt.on_delivery(lambda: recorded.append("told"))
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as hook:
+        receipt.watch(hook.pid, os.getpid())
+        receipt.check_hook(is_last_attempt=True)
+    receipt.check_hook()
+    receipt.close(delivered=True)
+    assert recorded == ["told"]
 
 
 def test_notices_sent_with_an_interrupted_call_are_delivered_again(agent):
