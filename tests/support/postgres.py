@@ -92,7 +92,7 @@ class Server:
             found / "postgres",
             "-D",
             self._data,
-            *(*("-c", one) for one in words),
+            *(word for one in words for word in ("-c", one)),
         ]
         with open(self.directory / "log", "ab") as log:
             process: subprocess.Popen[Any] = subprocess.Popen(

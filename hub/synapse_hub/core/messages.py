@@ -195,7 +195,7 @@ class MailImage(msgspec.Struct, frozen=True):
 
 def image(mail: Mail) -> MailImage:
     """Convert ``mail`` for a snapshot."""
-    messages = [*mail.chat, *(*box for box in mail.boxes.values())]
+    messages = [*box for box in (mail.chat, *mail.boxes.values())]
     messages.sort(key=lambda message: message.seq)
     return MailImage(messages, list(mail.watermarks.items()), list(mail.noticed.items()), list(mail.arrived.items()))
 

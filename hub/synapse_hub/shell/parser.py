@@ -318,7 +318,7 @@ class _Shell:
     def _input_texts_since(self, start: int) -> tuple[str, ...]:
         """Return the arguments and input of the commands from index ``start`` on. Their output may contain these."""
         commands = self._line.commands[start : start + _MAX_INPUT_COMMANDS]
-        texts = (*(*command.words[1:_MAX_INPUT_WORDS], *command.input) for command in commands)
+        texts = (text for command in commands for text in (*command.words[1:_MAX_INPUT_WORDS], *command.input))
         return tuple(dict.fromkeys(filter(None, texts)))
 
     def _operands_since(self, start: int) -> frozenset[str]:

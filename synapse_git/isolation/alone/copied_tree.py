@@ -197,7 +197,7 @@ class CopiedTree:
             return process.result()
 
     def _options(self) -> list[str]:
-        return [*no_hooks.OPTIONS, *(*("-c", setting) for setting in _SETTINGS)]
+        return [*no_hooks.OPTIONS, *(word for setting in _SETTINGS for word in ("-c", setting))]
 
     def _variables(self) -> dict[str, str]:
         return {"GIT_DIR": self._original.git_dir, "GIT_WORK_TREE": self.root, "GIT_INDEX_FILE": self._index_file}

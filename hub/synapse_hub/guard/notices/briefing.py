@@ -182,4 +182,4 @@ def _is_explicit(claim: Claim) -> bool:
 
 def _paths(home: Checkout, claims: Sequence[Claim]) -> list[str]:
     # A claim without paths covers the whole tree, whose path is "".
-    return Spelling(home).all(dict.fromkeys(*(claim.paths or ("",)) for claim in claims))
+    return Spelling(home).all(dict.fromkeys(path for claim in claims for path in claim.paths or ("",)))

@@ -166,7 +166,7 @@ def _show(title: str, text: str) -> None:
     env |= {"XDG_RUNTIME_DIR": runtime, "DBUS_SESSION_BUS_ADDRESS": f"unix:path={runtime}/bus"}
     command = ["notify-send", "--app-name=synapse-git", "--", title, html.escape(text, quote=False)]
     if sys.platform == "darwin":
-        command = ["osascript", *(*("-e", line) for line in _APPLESCRIPT_LINES), title, text]
+        command = ["osascript", *(word for line in _APPLESCRIPT_LINES for word in ("-e", line)), title, text]
     if not (program := trusted_programs.find(command[0], env)):
         return
     with suppress(OSError, subprocess.TimeoutExpired):  # there is no desktop

@@ -30,7 +30,7 @@ def explain(decision: Decision, reader: RefusedAgent) -> Explanation:
     The caller adds the suggestion about getting the user's approval.
     """
     parts = [_of_ruling(ruling, reader) for ruling in repeated_commits.marked(decision).rulings]
-    lines = _without_duplicates(*(part.reason, *part.details) for part in parts)
+    lines = _without_duplicates(line for part in parts for line in (part.reason, *part.details))
     code = next((part.code for part in parts if part.code), "")
     ways = _without_duplicates(*part.ways for part in parts)
     notes = _without_duplicates(*part.notes for part in parts)
