@@ -70,6 +70,14 @@ def test_force_on_a_name_leaves_a_claim_on_the_whole_worktree(place):
     assert paths(place, "all") == []
 
 
+def test_a_mistyped_task_does_not_end_a_claim_on_the_whole_worktree(place):
+    claim(place, "login", "--whole-worktree")
+    refused = place.synapse("release", "logni", *FORCE, agent="ben")
+    assert refused.code == 1 and "nobody holds task logni" in refused.text
+    place.done("synapse-git", "release", "src/a.py", *FORCE, agent="ben")
+    assert place.synapse("check", "src/a.py", agent="ben").code == 0
+
+
 def test_force_ends_the_claim_of_a_run_whole(place):
     script = "synapse-git release src/a.py --force --reason gone --agent ben"
     place.synapse("run", "src/a.py", "docs", "-t", "job", "--", "sh", "-c", script, agent="ana")
