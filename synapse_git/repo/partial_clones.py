@@ -3,6 +3,7 @@
 import os
 from collections.abc import Collection
 from contextlib import suppress
+from typing import Any
 
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import git, git_config, settings, uncommitted
@@ -24,10 +25,16 @@ def is_partial(common_dir: str) -> bool:
 def skipping_missing_objects(common_dir: str) -> suppress:
     """Return a context that ends quietly if Git fails in a partial clone, as it does for an object that is missing.
 
-    It also hides any other failure of Git there, including a timeout. In a full clone the error is raised.
+    Git's exit status does not tell the cause, so any other failure is hidden too. A timeout is raised, and so is any
+    error in a full clone.
     """
     errors = [CheckoutError] if is_partial(common_dir) else []
-    return suppress(*errors)
+    return _SuppressUnlessTimeout(*errors)
+
+
+class _SuppressUnlessTimeout(suppress):
+    def __exit__(self, kind: Any, error: BaseException | None, traceback: Any) -> bool:
+        return not isinstance(error, git.GitTimeout) and super().__exit__(kind, error, traceback)
 
 
 def missing_trees(common_dir: str, commits: Collection[str]) -> list[str]:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from synapse_git.repo import git, partial_clones
 from tests.hub.guard.commanding import box, repo, sh
 from tests.simulated_agent.agent import SimulatedAgent
 
@@ -79,3 +80,8 @@ def test_undo_follows_a_rename_through_commits_that_are_not_downloaded(box, repo
     """,
     )
     assert sh(box, repo, "git status --short").split() == ["M", "src/renamed.py"]
+
+
+def test_a_timeout_is_not_taken_for_a_missing_object(repo, agent):
+    with pytest.raises(git.GitTimeout), partial_clones.skipping_missing_objects(f"{repo}/.git"), git.deadline(0):
+        git.output(str(repo), "-c", "alias.wait=!sleep 60", "wait")
