@@ -253,3 +253,10 @@ def test_a_template_that_is_copied_from_env_needs_approval_for_its_secrets(box, 
     save(box, ".env", f"PORT=3000\n{line}\n")
     agent.run("cp .env src/.env.example")
     assert is_asked(agent) == is_secret
+
+
+def test_a_copied_key_is_found_at_the_end_of_a_file_among_many(box, agent):
+    agent.event("UserPromptSubmit", prompt=f"Our API key is {KEY}.")
+    agent.run("mkdir src/many && for n in $(seq 200); do echo $n >src/many/$n; done")
+    agent.write("src/new.py", "".join(f"line_{number} = {number}\n" for number in range(2500)) + NAMED)
+    assert is_asked(agent)
