@@ -157,9 +157,7 @@ class BranchStarts:
         """The entries in the HEAD reflogs of all worktrees, newest first."""
         git_dirs = checkout.all_git_dirs(self._common_dir)
         heads = [reflogs.head_ref(self._common_dir, git_dir) for git_dir in git_dirs]
-        moves = []
-        for log in reflogs.read(self._common_dir, heads).values():
-            moves += log
+        moves = [*log for log in reflogs.read(self._common_dir, heads).values()]
         return sorted(moves, key=lambda move: -move.at)
 
     def _resolve(self, name: str) -> Ref | None:

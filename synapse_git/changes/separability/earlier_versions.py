@@ -98,10 +98,7 @@ class EarlierVersions:
 
     @cached_property
     def _entries(self) -> list[Entry]:
-        entries: list[Entry] = []
-        for path in sorted(set(self._cut.paths) - {""}):
-            entries += self._entries_since_clean(path)
-        return entries
+        return [*self._entries_since_clean(path) for path in sorted(set(self._cut.paths) - {""})]
 
     def _entries_since_clean(self, path: str) -> Iterator[Entry]:
         """Yield the history entries since the file last matched HEAD, newest first.

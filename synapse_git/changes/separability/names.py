@@ -445,10 +445,7 @@ def _words_at_risk(cuts: Sequence[Cut], dropped: set[str]) -> dict[str, set[str]
 
     Only files with such words are parsed.
     """
-    removed = set[str]()
-    for cut in cuts:
-        if not _is_rewound(cut):
-            removed |= _removed_words(cut)
+    removed = {*_removed_words(cut) for cut in cuts if not _is_rewound(cut)}
     at_risk = {}
     for cut in cuts:
         # A version from before the undone changes cannot need names that those changes define. It can only miss names

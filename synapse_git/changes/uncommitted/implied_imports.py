@@ -49,10 +49,7 @@ def _lines_with_unknown_names(path: str, result: Sequence[Line]) -> list[Line]:
     names = words(b" ".join(line.text for line in result if line.added_by))
     names -= words(b" ".join(line.text for line in result if not line.added_by))
     names -= words(FAMILIES[parsers.family(path)].predefined)
-    found = []
-    for _, uses in sorted(unbound_names.uses(path, result, names).items()):
-        found += uses
-    return found
+    return [*uses for _, uses in sorted(unbound_names.uses(path, result, names).items())]
 
 
 def _may_be_trait(entry: Imported, lines: Sequence[Line]) -> bool:

@@ -30,10 +30,7 @@ def left_out(lines: Sequence[Line], chosen: Chosen, files: OtherFiles) -> Sequen
     layouts = pending_layouts.find(lines, chosen)
     if not layouts and not _renames_by_others(lines, chosen):
         return lines
-    touch_ups = []
-    for file in files():
-        if any(map(chosen, file.owners)):
-            touch_ups += _renames_by_others(file.lines(), chosen)
+    touch_ups = [*_renames_by_others(file.lines(), chosen) for file in files() if any(map(chosen, file.owners))]
     pending = _pending(touch_ups, files())
 
     def is_separate(line: Line, touch_up: TouchUp) -> bool:
@@ -61,10 +58,7 @@ def _pending(touch_ups: Sequence[TouchUp], files: Sequence[OtherFile]) -> set[Sw
     changed_names = {renamers: _changed_names(renamers, files) for renamers in {one.by for one in touch_ups}}
     pending: set[Swap] = set()
     for renamers, (removed, added) in changed_names.items():
-        swaps_made: set[Swap] = set()
-        for touch_up in touch_ups:
-            if overlap(touch_up.by, renamers):
-                swaps_made.update(touch_up.renames())
+        swaps_made = {*touch_up.renames() for touch_up in touch_ups if overlap(touch_up.by, renamers)}
         pending |= _connecting_swaps(swaps_made, removed, added)
     # A line can only be reverted as a whole. If it has a pending swap, its other swaps are reverted too. For
     # consistency, those other swaps must then stay out of every line.

@@ -49,9 +49,7 @@ def _where_it_went(work: Work, turn: Turn, pathspecs: Sequence[str]) -> str:
     for stored in review.entries_of(work.store, turn.agent, turn.start, turn.end):
         if stored.worktree == work.worktree and not stored.entry.ignored and matches(stored.path, pathspecs):
             last_writes[stored.path] = stored
-    later_changes = []
-    for written in last_writes.values():
-        later_changes += _changes_after(work, written)
+    later_changes = [*_changes_after(work, written) for written in last_writes.values()]
     stashes = refs.stash(work.tree.common_dir)
     # `status` is truthy while what the entry took out of the file has not come back.
     if any(stored.status and stored.entry.stash in stashes for stored in later_changes):

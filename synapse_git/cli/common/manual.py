@@ -58,9 +58,7 @@ def chapters() -> dict[str, list[str]]:
 @cache
 def user_pages() -> tuple[str, ...]:
     """List the users' pages in reading order. Empty if the manual is not installed."""
-    names = []
-    for chapter in chapters().values():
-        names += chapter
+    names = [*chapter for chapter in chapters().values()]
     return tuple(names)
 
 

@@ -267,9 +267,7 @@ def _record_activity(context: Context, places: Sequence[Opened], recovered: Sequ
 
 def _changed_but_not_restored(places: Sequence[Opened], at: float, recovered: Sequence[Recovered]) -> list[str]:
     """Return the files that have changed since ``at``, but were not restored for lack of a copy from then."""
-    changed = set()
-    for place in places:
-        changed.update(_archive(place).changed_since(place.root, place.path, at))
+    changed = {*_archive(place).changed_since(place.root, place.path, at) for place in places}
     return sorted(changed - {file.version.path for file in recovered})
 
 

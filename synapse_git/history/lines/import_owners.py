@@ -150,10 +150,7 @@ def built_on(lines: Sequence[Line], *, with_retractions: bool = False) -> set[in
     replaced = {index for index, line in enumerate(lines) if line.added_by and line.removed_by}
     if not replaced:
         return set()
-    indexes: set[int] = set()
-    for changed in find(lines).values():
-        if with_retractions or not changed.retracted:
-            indexes.update(changed.lines)
+    indexes = {*changed.lines for changed in find(lines).values() if with_retractions or not changed.retracted}
     return replaced & indexes
 
 

@@ -78,9 +78,7 @@ def superfluous(entries: Iterable[Stored], turns: Mapping[str, Sequence[Turn]], 
             entry = replace(entry, ownership=stored.entry.ownership, late=stored.entry.late)
             successors[file] = successor._replace(entry=entry)
             yield Dropped(stored.id, successors[file])
-    kept: set[int] = set()
-    for history in databases.values():
-        kept.update(_around_first_changes(reversed(history), starts))
+    kept = {*_around_first_changes(reversed(history), starts) for history in databases.values()}
     for entry_id in outside_turns:
         if entry_id not in kept:
             yield Dropped(entry_id)

@@ -98,10 +98,7 @@ def _locks_of(environment: Environment, path: str) -> list[str]:
         # `fills` lists the directories into which a package manager installs. In that list, this name stands for any
         # virtualenv.
         name = package_managers.VIRTUALENV
-    names = []
-    for manager in package_managers.ALL:
-        if name in manager.fills.split():
-            names += manager.installs_from
+    names = [*manager.installs_from for manager in package_managers.ALL if name in manager.fills.split()]
     return [os.path.join(project, lock_name) for lock_name in names]
 
 
@@ -111,7 +108,5 @@ def _is_older(root: str, environment: Environment, path: str, lock: str) -> bool
     if not locked_at:
         return False
     installed = environment.virtualenvs.get(path, f"{root}/{path}")
-    entries = []
-    for pattern in _INSTALLED:
-        entries += glob.glob(f"{glob.escape(installed)}/{pattern}")
+    entries = [*glob.glob(f"{glob.escape(installed)}/{pattern}") for pattern in _INSTALLED]
     return max(map(files.written_at, entries or [installed])) + _SAME_INSTALL_S < locked_at

@@ -98,9 +98,7 @@ def outdated_version(work: Work, file: FileWork, earlier_path: str, strip: Owner
     ``earlier_path`` is the name that the file has after the undo. If Ben ran `mv a.py b.py`, it is a.py, and
     ``file.path`` is b.py. Without a rename, the two are equal.
     """
-    entries: list[Stored] = []
-    for path in {file.path, earlier_path}:
-        entries += _since_clean(work, path)
+    entries = [*_since_clean(work, path) for path in {file.path, earlier_path}]
     # Find Ben's first change. After it, collect who was undone, and who else has written the file.
     first = None
     undone_writers = later_writers = NOBODY

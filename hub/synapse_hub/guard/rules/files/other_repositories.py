@@ -60,10 +60,7 @@ def _with_moved_there(ctx: CheckContext, paths: Sequence[str]) -> list[str]:
     """Return ``paths``, plus the present paths of whatever earlier commands of the command line move there."""
     all_paths = list(paths)
     for step in reversed(ctx.earlier):
-        moved: set[str] = set()
-        for effect in step.effects:
-            if isinstance(effect, Removes) and effect.moved_to:
-                moved.update(effect.paths)
+        moved = {*effect.paths for effect in step.effects if isinstance(effect, Removes) and effect.moved_to}
         targets = set(all_paths)
         for effect in step.effects:
             if not isinstance(effect, Writes) or effect.source not in moved:

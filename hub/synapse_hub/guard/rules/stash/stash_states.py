@@ -73,9 +73,7 @@ def possible(ctx: CheckContext, here: Checkout) -> set[StashState]:
         if not there or there.common_dir != here.common_dir:
             continue
         for effect in step.effects:
-            following: set[StashState] = set()
-            for state in states:
-                following.update(_after(ctx, there, step, effect, state))
+            following = {*_after(ctx, there, step, effect, state) for state in states}
             states = following if len(following) <= _MAX_STATES else {_unordered(following)}
     return states
 
