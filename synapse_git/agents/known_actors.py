@@ -10,12 +10,13 @@ from contextlib import suppress
 from enum import Enum, auto
 from functools import cached_property
 
-from synapse_git.agents import agent_names, agent_tasks, running_calls
+from synapse_git.agents import agent_names
 from synapse_git.agents.actor import OVER, Actor
 from synapse_git.agents.agent_names import SUBAGENT
 from synapse_git.base import hub_process
 from synapse_git.base.bounded import trim
 from synapse_git.base.versioned_files import Format, NewerFile
+lazy from synapse_git.agents import agent_tasks, running_calls
 
 _CHOSEN_FORMAT = Format(version=1, max_bytes=4 << 20)
 _MAX_CHOSEN = 1000

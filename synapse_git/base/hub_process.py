@@ -21,9 +21,10 @@ lazy import platformdirs
 lazy from platformdirs import PlatformDirs
 
 from synapse_git import __version__
-from synapse_git.base import deadlines, files, polling, processes, trusted_programs
+from synapse_git.base import deadlines, files, processes
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, MAX_SOCKET_PATH_BYTES, RESTART_HUB
 from synapse_git.base.errors import HubUnreachable
+lazy from synapse_git.base import polling, trusted_programs
 
 APP = "synapse-git"
 

@@ -10,10 +10,11 @@ from typing import NamedTuple
 from synapse_git.agents.background_waits import GO_ON
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.repo import bases, commit_logs, git, mainlines, prefetches, reflogs, refs, remotes, team_remotes
+from synapse_git.repo import bases, commit_logs, git, mainlines, prefetches, refs, remotes
 from synapse_git.repo.branch_refs import LOCAL, Ref
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.remotes import RemoteBranch
+lazy from synapse_git.repo import reflogs, team_remotes
 
 _MERGE = "The base branch has a newer version than your checkout: first merge that branch"
 _FETCH = "A colleague's change may not be here yet. If you do not have it, first run git fetch and look at it."

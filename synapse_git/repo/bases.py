@@ -12,11 +12,12 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from synapse_git.base.errors import CheckoutError
-from synapse_git.repo import commit_lists, fork_points, mainlines
+from synapse_git.repo import mainlines
 from synapse_git.repo.branch_origins import BranchOrigins
 from synapse_git.repo.branch_refs import FETCHED, LOCAL
-from synapse_git.repo.fork_points import ForkPoint
 from synapse_git.repo.mainlines import DEPLOY_NAMES, DEVELOP, MAIN_NAMES, Mainline, Mainlines
+lazy from synapse_git.repo import commit_lists, fork_points
+lazy from synapse_git.repo.fork_points import ForkPoint
 
 REMEMBERED_KEY = "synapseBase"
 """The key, in a branch's section of Git's configuration, that stores the base which was chosen for the branch."""

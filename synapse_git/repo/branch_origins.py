@@ -10,10 +10,11 @@ from collections.abc import Collection, Iterator, Sequence
 from itertools import takewhile
 
 from synapse_git.base import files
-from synapse_git.repo import checkout, reflogs, refs
+from synapse_git.repo import checkout, refs
 from synapse_git.repo.branch_refs import FETCHED, LOCAL
 from synapse_git.repo.mainlines import Mainline, Mainlines
-from synapse_git.repo.reflogs import RefMove
+lazy from synapse_git.repo import reflogs
+lazy from synapse_git.repo.reflogs import RefMove
 
 _SWITCH = re.compile(r"checkout: moving from (\S+) to (\S+)", re.ASCII)
 # Reflog messages of a move to an existing commit, such as `reset: moving to origin/main`.

@@ -9,8 +9,9 @@ from collections.abc import Iterator, Sequence
 from typing import Literal, NamedTuple, Unpack
 
 from synapse_git.base import repo_paths
-from synapse_git.repo import commit_lists, git
-from synapse_git.repo.commit_lists import Commit, Walk
+from synapse_git.repo import git
+lazy from synapse_git.repo import commit_lists
+lazy from synapse_git.repo.commit_lists import Commit, Walk
 
 RAW_DIFF = ("-r", "-z", "--raw", "--no-abbrev", "--ignore-submodules=none")
 """The diff options that produce the format which `DiffEntry.parse` reads."""

@@ -18,10 +18,11 @@ from functools import partial
 from typing import IO, NamedTuple
 lazy import tempfile
 
-from synapse_git.base import layout, trusted_programs
+from synapse_git.base import layout
 from synapse_git.base.constants import GIT_TIMEOUT_SECONDS
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import no_hooks
+lazy from synapse_git.base import trusted_programs
 lazy from synapse_git.repo import config_places, git_confinement
 
 # Our Git commands never ask a file-system monitor, never take a lock that a user's own command may need, and never page

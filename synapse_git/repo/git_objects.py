@@ -17,7 +17,8 @@ from typing import NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.base.bounded import trim
-from synapse_git.repo import git, partial_clones
+from synapse_git.repo import git
+lazy from synapse_git.repo import partial_clones
 
 GITLINK = 0o160000
 

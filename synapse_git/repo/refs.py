@@ -4,11 +4,11 @@ The files backend is read directly, without starting a process. With reftable we
 list of tables changes. Every function may then raise `git.GitFailed` or `git.GitTimeout`.
 """
 
-import glob
 import os
 from contextlib import suppress
 from functools import lru_cache
 from typing import NamedTuple
+lazy import glob
 
 from synapse_git.base import files, layout
 from synapse_git.base.layout import common_dir as common_dir

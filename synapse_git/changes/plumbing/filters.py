@@ -4,7 +4,8 @@ import os
 from collections.abc import Collection
 
 from synapse_git.changes.plumbing import index
-from synapse_git.repo import clean_filters, git_confinement, withheld_drivers
+from synapse_git.repo import clean_filters
+lazy from synapse_git.repo import git_confinement, withheld_drivers
 
 
 def with_clean_filter(root: str, paths: Collection[str]) -> set[str]:

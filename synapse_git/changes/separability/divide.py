@@ -14,8 +14,6 @@ from synapse_git.base import package_managers
 from synapse_git.changes.separability import (
     default_exports,
     divided_lock_files,
-    git_merge,
-    layout,
     moved_blocks,
     moved_code,
     names,
@@ -27,6 +25,7 @@ from synapse_git.changes.separability.earlier_versions import EarlierVersions
 from synapse_git.changes.uncommitted import separation
 from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.languages import parsers
+lazy from synapse_git.changes.separability import git_merge, layout
 
 _UNPARSED = "the changes touch, and no parser can check one without the other in this file"
 

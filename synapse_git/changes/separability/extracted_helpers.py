@@ -10,11 +10,11 @@ from synapse_git.changes.separability.cuts import Cut, CutVersion, Dependency
 from synapse_git.changes.separability.earlier_versions import EarlierVersions
 from synapse_git.changes.uncommitted import separation
 from synapse_git.changes.uncommitted.checkout_work import Work
-from synapse_git.history.lines import extractions
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_order import overlap
 from synapse_git.history.lines.line_owners import Line, head_texts
 from synapse_git.history.lines.writers import NOBODY
+lazy from synapse_git.history.lines import extractions
 
 
 def find_dependencies(work: Work, cuts: Sequence[Cut]) -> Iterator[Dependency]:

@@ -15,19 +15,20 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from synapse_git.changes.turns import file_versions, review, undo_reversals
+from synapse_git.changes.turns import file_versions
 from synapse_git.changes.turns.file_versions import FileStep, FileVersions, VersionRef, Write
 from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work, written_by
 from synapse_git.history.lines import line_matching, line_owners, new_head
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import PERSON, Writer, Writers
 from synapse_git.history.recording.checkout.reading import has_content
-from synapse_git.history.recording.losses.rewinds import REWIND
 from synapse_git.history.storage import turns
 from synapse_git.history.storage.file_owners import Owned, Ownership
 from synapse_git.history.storage.records import Entry, FileState
 from synapse_git.history.storage.store import Stored
 from synapse_git.history.storage.subagent_runs import TurnTimes
+lazy from synapse_git.changes.turns import review, undo_reversals
+lazy from synapse_git.history.recording.losses.rewinds import REWIND
 
 _PREFIX = "turn "
 # The writer for the agent's lines that none of its recorded turns has written, such as lines that it has adopted.

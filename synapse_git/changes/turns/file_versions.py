@@ -14,7 +14,7 @@ from collections.abc import Iterable, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
-from synapse_git.base import content_kinds, repo_paths
+from synapse_git.base import repo_paths
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.put_aside import PutAside
 from synapse_git.changes.uncommitted import separation
@@ -28,6 +28,7 @@ from synapse_git.history.storage.records import Copy, Entry, Move, Place
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.repo import refs
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
+lazy from synapse_git.base import content_kinds
 lazy from synapse_git.changes.uncommitted import worktree_files
 
 MISSING = Blob(0, b"")

@@ -25,17 +25,9 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from synapse_git.agents import agent_names
-from synapse_git.base import content_kinds, repo_paths
+from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
-from synapse_git.changes.plumbing import filters
-from synapse_git.changes.uncommitted import (
-    json_commas,
-    moved_lines,
-    pending_renames,
-    renames,
-    replaced_lines,
-    separation,
-)
+from synapse_git.changes.uncommitted import moved_lines, renames, replaced_lines, separation
 from synapse_git.changes.uncommitted.lock_versions import LockVersions
 from synapse_git.changes.uncommitted.other_files import OtherFile, OtherFiles
 from synapse_git.history.lines import line_matching, same_file
@@ -47,7 +39,9 @@ from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet, Store
 from synapse_git.repo import git_config, refs, settings
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
-lazy from synapse_git.changes.uncommitted import shared_imports
+lazy from synapse_git.base import content_kinds
+lazy from synapse_git.changes.plumbing import filters
+lazy from synapse_git.changes.uncommitted import json_commas, pending_renames, shared_imports
 lazy from synapse_git.changes.uncommitted.relations import Viewpoint
 lazy from synapse_git.history.recording.recorder import Recorder
 

@@ -12,7 +12,6 @@ from collections.abc import Collection, Iterable, Sequence
 from itertools import islice, takewhile
 from typing import NamedTuple
 
-from synapse_git.base import package_managers
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.uncommitted.other_files import OtherFile, OtherFiles
 from synapse_git.changes.uncommitted.separation import KeptLines
@@ -22,6 +21,7 @@ from synapse_git.history.lines.line_owners import Line, head_texts
 from synapse_git.history.lines.writers import NOBODY, Chosen, Writer, Writers
 from synapse_git.history.storage.records import Copy, Entry, EntryKind, FileState
 from synapse_git.history.storage.store import Store
+lazy from synapse_git.base import package_managers
 
 _MAX_ENTRIES = 100
 

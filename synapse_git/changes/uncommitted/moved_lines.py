@@ -12,12 +12,13 @@ line back.
 
 from collections.abc import Callable, Iterator, Sequence
 
-from synapse_git.history.lines import equal_blocks, line_owners, line_touch_ups
+from synapse_git.history.lines import line_owners, line_touch_ups
 from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_order import overlap
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Writers
 from synapse_git.history.storage.file_owners import Ownership
+lazy from synapse_git.history.lines import equal_blocks
 
 
 def removed_from_head(ownership: Ownership) -> list[Line]:

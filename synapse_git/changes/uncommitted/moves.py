@@ -15,11 +15,11 @@ from typing import NamedTuple
 
 from synapse_git.changes.uncommitted import separation
 from synapse_git.history.lines import extensions, import_owners, line_matching, line_owners
-from synapse_git.history.lines.equal_blocks import code_of
 from synapse_git.history.lines.line_matching import indentation, is_significant
 from synapse_git.history.lines.line_order import overlap
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Chosen, Writer, Writers
+lazy from synapse_git.history.lines.equal_blocks import code_of
 
 # A move needs this many equal lines, because a single line may be in two places by chance.
 _MIN_MOVED_LINES = 2

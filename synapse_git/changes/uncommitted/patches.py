@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import BinaryIO, NamedTuple
 
-from synapse_git.base import content_kinds, repo_paths
+from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.plumbing.pack import Pack
@@ -22,6 +22,7 @@ from synapse_git.history.lines.writers import Chosen
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo import checkout, git, refs
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
+lazy from synapse_git.base import content_kinds
 
 TO_APPLY = ("--patch", "--binary")
 """Options for a patch that `git apply` takes."""

@@ -21,19 +21,12 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
-from synapse_git.changes.uncommitted import json_commas
-from synapse_git.history.lines import (
-    extensions,
-    line_matching,
-    line_order,
-    line_owners,
-    line_refactorings,
-    line_renames,
-    line_touch_ups,
-)
+from synapse_git.history.lines import extensions, line_matching, line_order, line_owners, line_renames, line_touch_ups
 from synapse_git.history.lines.line_matching import Hunk, is_significant, without_end
 from synapse_git.history.lines.line_owners import Line, is_changed
 from synapse_git.history.lines.writers import NOBODY, Chosen, Writers
+lazy from synapse_git.changes.uncommitted import json_commas
+lazy from synapse_git.history.lines import line_refactorings
 
 OwnerFilter = Callable[[Writers], Writers]
 """Takes the owners of a change, and returns those that remain after an undo. If none remain, the change is removed."""

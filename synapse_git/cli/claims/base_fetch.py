@@ -12,16 +12,17 @@ import threading
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 
-from synapse_git.base import content_kinds, files, repo_paths, texts
+from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import SynapseError
 from synapse_git.cli.common import output, path_display
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
-from synapse_git.repo import git, git_config, no_hooks, uncommitted
+from synapse_git.repo import git, git_config, no_hooks
+lazy from synapse_git.base import content_kinds
 lazy from synapse_git.client import base_versions
 lazy from synapse_git.landing.destinations import network
 lazy from synapse_git.landing.model import steps
-lazy from synapse_git.repo import mainlines, prefetches, ref_lists
+lazy from synapse_git.repo import mainlines, prefetches, ref_lists, uncommitted
 
 _TIMEOUT_S = 5.0
 _WAITING_TIMEOUT_S = 60.0

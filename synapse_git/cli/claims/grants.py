@@ -19,8 +19,8 @@ from synapse_git.base.errors import SynapseError
 from synapse_git.cli.common import output, path_display, worktree_setup
 from synapse_git.cli.common.context import Context
 from synapse_git.client import claiming, hub_client
-from synapse_git.client.claim_document import Claim, ClaimReply
 from synapse_git.repo import checkout, git_config, guard_settings
+lazy from synapse_git.client.claim_document import Claim, ClaimReply
 
 _MAX_NAMED_HOLDERS = 3
 

@@ -21,13 +21,15 @@ from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns import gaps as turn_gaps
 from synapse_git.changes.turns.chosen_turns import TurnWork, turn_number
 from synapse_git.changes.uncommitted.checkout_work import Work, written_by
-from synapse_git.cli.commit import commit_hooks, commit_left_overs, commit_refusal, commit_report, commit_tested
+from synapse_git.cli.commit import commit_hooks, commit_left_overs, commit_report, commit_tested
 from synapse_git.cli.commit.commit_call import CommitCall, read_message
-from synapse_git.cli.commit.commit_in_order import CommitInOrder
-from synapse_git.cli.common import output, work_access, writer_notes, writing_spans
+from synapse_git.cli.common import output, work_access, writing_spans
 from synapse_git.cli.common.context import Context
 from synapse_git.client.commit_requests import JointResult
 from synapse_git.repo import refs
+lazy from synapse_git.cli.commit import commit_refusal
+lazy from synapse_git.cli.commit.commit_in_order import CommitInOrder
+lazy from synapse_git.cli.common import writer_notes
 
 _LOCK_PATIENCE_S = 15.0
 # How many times to try if a file or HEAD changes while the commit is being prepared.

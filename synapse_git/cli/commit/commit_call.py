@@ -11,11 +11,12 @@ from contextlib import contextmanager, nullcontext
 from typing import NamedTuple
 lazy import tempfile
 
-from synapse_git.base import content_kinds, texts
+from synapse_git.base import texts
 from synapse_git.base.constants import PIPED_MESSAGE
 from synapse_git.base.errors import UsageError
 from synapse_git.cli.common.command_lines import CommandLine, repeated
 from synapse_git.history.lines.writers import YOU
+lazy from synapse_git.base import content_kinds
 
 ANY_MESSAGE = ("-m", "TEXT")
 # Agents whose changes depend on each other get one joint commit. All their messages must fit into a single command-line

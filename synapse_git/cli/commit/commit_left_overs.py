@@ -17,9 +17,9 @@ from synapse_git.changes.uncommitted.checkout_work import Work, is_called, names
 from synapse_git.cli.commit.commit_call import CommitCall
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
-from synapse_git.cli.common.own_claims import claims_here
 from synapse_git.cli.common.own_writer import apply_viewpoint
 from synapse_git.client.claiming import paths_of
+lazy from synapse_git.cli.common.own_claims import claims_here
 
 _SHOWN = 10
 _MAX_SESSIONS = 2

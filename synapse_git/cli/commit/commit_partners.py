@@ -4,10 +4,10 @@ from collections.abc import Sequence
 
 from synapse_git.agents import process_calls
 from synapse_git.agents.consent import Degree
-from synapse_git.changes.uncommitted import approved_work
 from synapse_git.changes.uncommitted.checkout_work import Work, written_by
 from synapse_git.cli.common import work_access
 from synapse_git.cli.common.context import Context
+lazy from synapse_git.changes.uncommitted import approved_work
 
 
 def agreed(context: Context, work: Work, writers: Sequence[str], pathspecs: Sequence[str]) -> list[str]:

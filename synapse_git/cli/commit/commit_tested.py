@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from synapse_git.base import package_managers, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, Refused
-from synapse_git.changes.commit import committing, doubtful_changes, own_commits
+from synapse_git.changes.commit import committing, doubtful_changes
 from synapse_git.changes.commit.committing import CommitResult, Part
 from synapse_git.changes.commit.planning import CommitSpec
 from synapse_git.changes.uncommitted.checkout_work import Work, written_by
@@ -24,6 +24,7 @@ from synapse_git.client.hub_actors import HubActors
 from synapse_git.isolation.alone import planned_tree, run_records
 from synapse_git.isolation.alone.run_records import RunRecord
 from synapse_git.repo import refs
+lazy from synapse_git.changes.commit import own_commits
 
 OPTION = "--if-tested"
 

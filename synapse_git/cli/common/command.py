@@ -11,9 +11,10 @@ lazy from click.shell_completion import CompletionItem
 
 from synapse_git.base import durations
 from synapse_git.base.errors import CheckoutError, Refused, SynapseError, UsageError
-from synapse_git.cli.common import output, path_display, typos
+from synapse_git.cli.common import output
 from synapse_git.client import hub_client
 from synapse_git.landing.destinations import killed_landings
+lazy from synapse_git.cli.common import path_display, typos
 
 
 def text(given: str) -> str:

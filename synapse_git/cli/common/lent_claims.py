@@ -12,7 +12,7 @@ from synapse_git.agents import agent_names, run_variables
 from synapse_git.base import repo_paths
 from synapse_git.cli.common.context import Context
 from synapse_git.client import claiming, hub_client
-from synapse_git.client.claim_document import Claim
+lazy from synapse_git.client.claim_document import Claim
 
 
 def act_for_task(context: Context, task: str) -> None:

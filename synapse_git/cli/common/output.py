@@ -11,10 +11,9 @@ lazy from urllib.parse import unquote
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import MAXIMUM_TTL_SECONDS, MINIMUM_TTL_SECONDS
 from synapse_git.base.errors import EXIT_USAGE, Refused, SynapseError
-from synapse_git.cli.common import path_display
-from synapse_git.client.claim_document import Claim, ClaimScope, TaskDocument
 lazy from synapse_git.agents import agent_names, ended_holders
-lazy from synapse_git.cli.common import columns
+lazy from synapse_git.cli.common import columns, path_display
+lazy from synapse_git.client.claim_document import Claim, ClaimScope, TaskDocument
 
 _NAMED = 5
 

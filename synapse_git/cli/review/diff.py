@@ -14,13 +14,14 @@ import click
 from synapse_git.base import repo_paths
 from synapse_git.changes.uncommitted import patches
 from synapse_git.changes.uncommitted.checkout_work import Counts, FileWork, Work, matches, names_of, written_by
-from synapse_git.cli.common import output, pager, turn_access, turn_names, work_access, writer_notes
+from synapse_git.cli.common import output, pager, turn_access, turn_names, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import apply_viewpoint
 from synapse_git.cli.review.wanted_files import WantedFiles
 lazy from synapse_git.changes.commit import planning as commit_plan
+lazy from synapse_git.cli.common import writer_notes
 lazy from synapse_git.cli.review import diff_branch, diff_new, diff_turn
 
 

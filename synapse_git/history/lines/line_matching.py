@@ -19,8 +19,8 @@ from itertools import accumulate, pairwise
 from typing import NamedTuple
 lazy from difflib import SequenceMatcher
 
-from synapse_git.history.lines import diff_window
 lazy from synapse_git.base.libgit2 import pygit2
+lazy from synapse_git.history.lines import diff_window
 
 _LAYOUT = b" \t\r\n\f\v,;"
 _QUOTES = bytes.maketrans(b"'", b'"')

@@ -21,13 +21,14 @@ from typing import NamedTuple
 import msgspec
 from msgspec.structs import force_setattr, replace
 
-from synapse_git.base import content_kinds
-from synapse_git.history.lines import line_matching, line_owners, new_head
+from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import FRESH, Line, Undone
 from synapse_git.history.lines.line_touch_ups import JudgeSwap, TouchUp
 from synapse_git.history.lines.writers import NOBODY, PERSON, Chosen, Writer, Writers
 from synapse_git.history.storage.blobs import blob_id
-from synapse_git.repo import lfs
+lazy from synapse_git.base import content_kinds
+lazy from synapse_git.history.lines import new_head
+lazy from synapse_git.repo import lfs
 
 # Two pseudo-lines let an `Undone` describe a change of the whole file: `Content.whole` stands for the content, and
 # `EXISTS` for the file's existence. Both begin with a NUL byte, which no real line has. Deleting a file removes

@@ -21,11 +21,12 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES, HISTORY_MAX_NAMED
 from synapse_git.base.files import open_file
 from synapse_git.history.recording.checkout import fingerprints
 from synapse_git.history.recording.checkout.working_tree import WorkingTree, directories_above, git_mode
-from synapse_git.history.storage import selection, templates
+from synapse_git.history.storage import templates
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.records import FileState, Stamp
 from synapse_git.repo import checkout, refs, uncommitted
 from synapse_git.repo.git_objects import GITLINK, GitObjects, TreeEntry
+lazy from synapse_git.history.storage import selection
 
 # One pass reads at most this much of the files that are new to the history. The rest waits for the next pass.
 _MAX_NEW_BYTES = 16 << 20

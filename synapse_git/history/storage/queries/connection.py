@@ -13,8 +13,9 @@ from typing import Any
 import msgspec
 
 from synapse_git.base import files, texts
-from synapse_git.history.storage import damage, database, location
+from synapse_git.history.storage import database, location
 from synapse_git.history.storage.database import HistoryError
+lazy from synapse_git.history.storage import damage
 
 
 class HistoryDamaged(HistoryError):

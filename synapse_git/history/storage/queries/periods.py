@@ -2,8 +2,8 @@
 
 import time
 
-from synapse_git.history.storage.periods import Period
 from synapse_git.history.storage.queries.connection import Connection
+lazy from synapse_git.history.storage.periods import Period
 
 
 class PeriodQueries(Connection):
