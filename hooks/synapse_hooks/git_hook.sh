@@ -228,7 +228,13 @@ find_displaced() {
 	done
 	unset IFS
 	set +f
-	[ -n "$displaced" ] || displaced=$(git rev-parse --git-common-dir)/hooks
+	[ -z "$displaced" ] || return 0
+	# A commit runs several hooks. In the root of a main checkout, they need no Git process to find the git dir.
+	if [ -z "${GIT_DIR-}${GIT_COMMON_DIR-}" ] && [ -f .git/HEAD ] && [ -d .git/objects ] && [ ! -e .git/commondir ]; then
+		displaced=.git/hooks
+	else
+		displaced=$(git rev-parse --git-common-dir)/hooks
+	fi
 }
 
 # Succeed if the file $1 is one of our hooks. Running it next would ask the hub a second time.
