@@ -123,6 +123,25 @@ def test_git_filters_run_only_in_guarded_checkouts_and_their_worktrees(box, monk
         assert git.output(f"{root}/inner", "cat-file", "--filters", "HEAD:f") == "TEXT"
 
 
+CONFLICTING_MERGE = """
+echo '* filter=x diff=x merge=x' >.gitattributes; echo 1 >f; git add -A; git commit -qm base
+git switch -qc topic; echo 2 >f; git commit -qam topic; git switch -q -; echo 3 >f; git commit -qam main
+git merge topic || { echo 4 >f; git commit -qam merge; }
+for key in filter.x.clean filter.x.smudge diff.x.textconv merge.x.driver; do git config $key 'touch ~/ran; cat'; done
+git config merge.renormalize true; git config log.diffMerges remerge
+"""
+
+
+@pytest.mark.parametrize("options", [["-p", "-m"], ["--cc"], ["-S4"], ["--raw", "--diff-merges=separate"]])
+def test_a_log_runs_no_driver_of_an_untrusted_repository(box, monkeypatch, options):
+    """The hub does not turn the drivers off by name for `git log`."""
+    monkeypatch.setenv("HOME", str(box.home))
+    root = box.init("untrusted")
+    sh(box, root, CONFLICTING_MERGE)
+    git.output(str(root), *git.LOG, *options)
+    assert not (box.home / "ran").exists()
+
+
 def test_programs_in_a_home_directory_that_is_a_checkout_are_trusted(tmp_path, monkeypatch):
     monkeypatch.setenv("HOME", str(tmp_path))
     for root in (tmp_path, tmp_path / "project"):
