@@ -9,7 +9,6 @@ from synapse_git.base import files, repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index
-from synapse_git.changes.plumbing.index import file_at
 from synapse_git.changes.plumbing.scratch import scratch_directory
 from synapse_git.changes.uncommitted.checkout_work import EXECUTABLE, Blob
 from synapse_git.history.recording.checkout.working_tree import WorkingTree, git_mode
@@ -19,8 +18,6 @@ from synapse_git.repo.git_objects import GITLINK, TreeEntry
 lazy from synapse_git.changes.plumbing import line_ends
 lazy from synapse_git.history.storage.replacing import NewFile, PathSnapshot, Replacer
 lazy from synapse_git.repo import withheld_drivers
-
-__all__ = ["checked_out", "delete", "file_at", "write"]
 
 
 def checked_out(
