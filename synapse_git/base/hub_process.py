@@ -18,7 +18,6 @@ lazy import pwd
 lazy import traceback
 
 lazy import platformdirs
-lazy from platformdirs import PlatformDirs
 
 from synapse_git import __version__
 from synapse_git.base import deadlines, files, processes
@@ -42,12 +41,12 @@ def state_dir(env: Mapping[str, str]) -> str:
 
     XDG_STATE_HOME in ``env`` can select a different hub from the one that this process would use itself.
     """
-    return _xdg_dir(env, "XDG_STATE_HOME", ".local/state") or _platform_dirs().user_state_dir
+    return _xdg_dir(env, "XDG_STATE_HOME", ".local/state") or platformdirs.user_state_dir(APP)
 
 
 def data_dir(env: Mapping[str, str]) -> str:
     """Return the directory for installed files, such as the hooks of repositories that set ``core.hooksPath``."""
-    return _xdg_dir(env, "XDG_DATA_HOME", ".local/share") or _platform_dirs().user_data_dir
+    return _xdg_dir(env, "XDG_DATA_HOME", ".local/share") or platformdirs.user_data_dir(APP)
 
 
 def _xdg_dir(env: Mapping[str, str], variable: str, default: str) -> str:
@@ -60,10 +59,6 @@ def _linux_default(variable: str, default: str) -> str:
     """Return the default directory on a typical Linux system without importing `platformdirs`; '' in other cases."""
     is_plain = sys.platform == "linux" and variable not in os.environ and os.environ.get("HOME", "").startswith("/")
     return f"{os.environ['HOME'].rstrip('/')}/{default}/{APP}" if is_plain else ""
-
-
-def _platform_dirs() -> PlatformDirs:
-    return platformdirs.PlatformDirs(APP)
 
 
 def address_file(state: str) -> str:

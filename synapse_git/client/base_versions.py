@@ -8,11 +8,12 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git.agents.background_waits import GO_ON
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import bases, commit_logs, git, mainlines, prefetches, refs, remotes
 from synapse_git.repo.branch_refs import LOCAL, Ref
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.git_config import Config
 from synapse_git.repo.remotes import RemoteBranch
 lazy from synapse_git.repo import reflogs, team_remotes
 
@@ -38,14 +39,17 @@ class CheckoutBase(NamedTuple):
         return f"git merge {texts.shell(self.ref.short)}"
 
 
-def find(here: Checkout) -> CheckoutBase | None:
-    """Return the base of the checkout's HEAD, or None before the first commit. Raises: CheckoutError."""
-    known, branch, tip = bases.read(here.common_dir), refs.branch(here.git_dir), refs.head(here.git_dir)
-    lines = known.mainlines
+def find(here: Checkout, config: Config | None = None) -> CheckoutBase | None:
+    """Return the base of the checkout's HEAD, or None before the first commit. Raises: CheckoutError.
+
+    Pass the repository's ``config`` if you have just read it.
+    """
+    lines = mainlines.read(here.common_dir, config)
+    branch, tip = refs.branch(here.git_dir), refs.head(here.git_dir)
     if not tip or not lines.main:
         return None
     head_ref = LOCAL + branch if branch else reflogs.head_ref(here.common_dir, here.git_dir)
-    line = known.of(head_ref, tip).line
+    line = bases.Bases(lines).of(head_ref, tip).line
     # In a team, only the team's remote counts. In a fork, the base may track another one.
     if here.project() and (of_team := team_remotes.names(here, lines)):
         branch_of_team = RemoteBranch(of_team[0], line.name)
@@ -56,19 +60,20 @@ def find(here: Checkout) -> CheckoutBase | None:
     return CheckoutBase(lines.target(line, by_pr=is_local_base or remotes.uses_pull_requests(here.settings)), remote)
 
 
-def note(here: Checkout, claimed: Collection[str]) -> str:
+def note(here: Checkout, claimed: Collection[str], config: Config | None = None) -> str:
     """Say which files under ``claimed`` are newer on the base, and how to get them. Return '' if there is none.
 
     An empty ``claimed`` means the whole worktree. This never raises, because the claim has already been granted.
+    ``config`` is as for `find`.
     """
     base, paths = None, []
     with suppress(CheckoutError):
         # If `here` is a submodule, `outer` is its superproject. Claimed paths are relative to that.
-        if base := find(here.outer):
+        if base := find(here.outer, config):
             paths = _newer_paths(here.outer, base.ref.commit, claimed or [repo_paths.ROOT])
     if not base or not paths:
         return ""
-    shown = texts.few([repo_paths.show(path) for path in paths])
+    shown = path_lists.few(paths)
     return f"{texts.safe(base.ref.short)} has a newer version of {shown}. Get it before you edit: {base.command}"
 
 

@@ -51,7 +51,8 @@ def land_all(
         set_aside.remove_expired(invocation.checkout.common_dir)
         lander = Lander(invocation, lock, method, destinations, approval)
         lander.recover()
-        plan = [LandResult(name, "", Status.PLANNED) for name in chosen] or _plan_all(invocation, destinations)
+        named = [LandResult(name, "", Status.PLANNED) for name in chosen]
+        plan = named or planning.plan(invocation, (), destinations, predict=False)
         outcomes = []
         for planned in plan:
             outcome = (
@@ -119,10 +120,6 @@ def _resolve_killed_landing(invocation: LandContext, root: str, lock: int) -> No
         raise CheckoutError(leftovers)
     if leftovers:
         invocation.reporter.message(f"warning: {leftovers}")
-
-
-def _plan_all(invocation: LandContext, destinations: Destinations) -> list[LandResult]:
-    return planning.plan(invocation, (), destinations, predict=False)
 
 
 def _remove_landed(invocation: LandContext, lander: Lander, outcome: LandResult, destinations: Destinations) -> None:

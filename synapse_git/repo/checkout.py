@@ -16,6 +16,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.base.layout import is_ours as is_ours
 from synapse_git.base.layout import root_around as root_around
 from synapse_git.repo import checkout_ids, git, git_config, refs
+from synapse_git.repo.git_config import Config
 from synapse_git.repo.settings import NAMESPACE, TEAM_STAY, boolean
 
 _MAX_RECORD_BYTES = 8192
@@ -136,15 +137,19 @@ class Checkout:
         prefix: the path of ``root`` within ``outer``, such as ``lib`` for a submodule. Otherwise ''.
         settings: the part of Git's configuration of ``outer`` that concerns us, with lower-case keys. A submodule keeps
             its own ``synapse.land.*`` settings.
+        config: the checkout's whole configuration when `find` read it, or None. It is never updated.
     """
 
-    __slots__ = ("_known_ids", "common_dir", "git_dir", "outer", "prefix", "root", "settings")
+    __slots__ = ("_known_ids", "common_dir", "config", "git_dir", "outer", "prefix", "root", "settings")
 
-    def __init__(self, root: str, git_dir: str, common_dir: str, settings: dict[str, str]) -> None:
+    def __init__(
+        self, root: str, git_dir: str, common_dir: str, settings: dict[str, str], config: Config | None = None
+    ) -> None:
         self.root = root
         self.git_dir = git_dir
         self.common_dir = common_dir
         self.settings = settings
+        self.config = config
         self.prefix = repo_paths.ROOT
         self.outer = self
         self._known_ids: dict[str, str] | None = None
@@ -343,7 +348,8 @@ def find(cwd: str, env: Mapping[str, str]) -> Checkout:
     except CheckoutError:
         config_query.finish()
         raise
-    return _attach_superproject(Checkout(*directories, git_config.parse(config_query.result()).settings), env)
+    config = git_config.parse(config_query.result())
+    return _attach_superproject(Checkout(*directories, config.settings, config), env)
 
 
 def locate(cwd: str, env: Mapping[str, str]) -> Directories:

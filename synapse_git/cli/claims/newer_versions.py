@@ -9,10 +9,9 @@ import posixpath
 import threading
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import closing
-from functools import partial
 from typing import Any
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, repo_paths, texts
 from synapse_git.base.errors import SynapseError
 from synapse_git.cli.claims import base_fetch
 from synapse_git.cli.common import output
@@ -40,14 +39,18 @@ class EarlyLook(threading.Thread):
     """Compares the claimed paths with the base while the hub is being asked, so that `claim` takes no longer for it."""
 
     def __init__(self, here: Checkout, claimed: Sequence[str]) -> None:
-        super().__init__(daemon=True)
         # The copied context carries `git.unconfined` into the thread.
-        self._look = partial(contextvars.copy_context().run, _base_note, here, claimed)
+        super().__init__(daemon=True, context=contextvars.copy_context())
+        self._here = here
+        self._claimed = claimed
         self.note = ""
         self.start()
 
     def run(self) -> None:
-        self.note = self._look()
+        outer = self._here.outer
+        # The command has just read the configuration. That of a linked worktree may differ from the repository's.
+        config = outer.config if outer.git_dir == outer.common_dir else None
+        self.note = base_versions.note(self._here, self._claimed, config)
 
 
 def mention(
@@ -64,13 +67,9 @@ def mention(
     notes = _notes(context.hub, here, claimed)
     if early:
         early.join()
-    base_note = early.note if early and not has_fetched else _base_note(here, claimed)
+    base_note = early.note if early and not has_fetched else base_versions.note(here, claimed)
     for note in filter(None, [base_note, *notes]):
         output.message(f"note: {note}")
-
-
-def _base_note(here: Checkout, claimed: Sequence[str]) -> str:
-    return base_versions.note(here, claimed)
 
 
 def _notes(env: Mapping[str, str], here: Checkout, claimed: Sequence[str]) -> list[str]:
@@ -143,8 +142,7 @@ def _unmerged_paths(branch: _Branch, own_commits: Collection[str]) -> list[str]:
 def _note(branch: _Branch, paths: Sequence[str]) -> str:
     machine, name = branch["machine"], texts.safe(branch["branch"])
     place = f"branch {name}" if name else "a detached HEAD"
-    shown = texts.few([repo_paths.show(path) for path in paths])
-    newer = f"{place} on {texts.safe(machine)} has a newer version of {shown}"
+    newer = f"{place} on {texts.safe(machine)} has a newer version of {path_lists.few(paths)}"
     send = f"synapse-git send --to {texts.shell(machine)} TEXT"
     if _is_published(branch, paths):
         return f"{newer}. Fetch and merge it before you edit, or ask for it: {send}"

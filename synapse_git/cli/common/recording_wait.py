@@ -39,19 +39,19 @@ def wait(context: Context, store: Store, root: str) -> bool:
         if not has_printed and not context.json:
             output.message("Waiting until an agent's latest changes are recorded…")
             has_printed = True
-        if not _is_hub_recording(context, root):
+        if not ask_to_record(context, root, _TIMEOUT_S):
             return False
         time.sleep(_RETRY_S)
     return True
 
 
-def _is_hub_recording(context: Context, root: str) -> bool:
+def ask_to_record(context: Context, root: str, patience_s: float) -> bool:
     """Ask the hub to record the checkout's pending changes, and return true if it is recording that checkout.
 
-    Return false if no hub runs or the request fails. The tool call may then never be recorded.
+    Return false if no hub runs or the request fails.
     """
     target = f"/v2/history?root={texts.percent_encoded(repo_paths.from_bytes(os.fsencode(root)))}"
     with suppress(HubUnreachable, Refused):
-        answer = hub_client.ask_running(context.hub, target, _TIMEOUT_S)
+        answer = hub_client.ask_running(context.hub, target, patience_s)
         return bool(answer and answer.document["recording"])
     return False
