@@ -8,7 +8,7 @@ import pytest
 
 from tests.hub.team.hosts import Host, invite, join, start_team
 from tests.support import gitea
-from tests.support.waiting import until, until_housekeeping_has_run
+from tests.support.waiting import settle, until
 
 CLAIMED = "src/a.py"
 PATIENCE_S = 60
@@ -99,7 +99,7 @@ def test_the_claim_stays_if_the_pull_request_is_closed(forge, review):
     review.colleague.done("git", "pull", "-q", "--prune", agent="bob")
     for host in (review.colleague, review.owner):
         for _ in range(3):
-            until_housekeeping_has_run(host)
+            settle(host)
     assert claim_at(review.owner)
     refused = review.colleague.commit(CLAIMED, "bob")
     assert refused.code != 0 and "ana" in refused.err

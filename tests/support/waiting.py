@@ -3,10 +3,12 @@
 import time
 from collections.abc import Callable
 
+from synapse_git.client import hub_client
 from tests.support.box import Box
 
 _FIRST_PAUSE_S = 0.001
 _USUAL_PAUSE_S = 0.05
+_SETTLE_S = 60.0
 
 
 def until[T](condition: Callable[[], T], timeout_s: float = 30.0) -> T:
@@ -25,12 +27,15 @@ def until[T](condition: Callable[[], T], timeout_s: float = 30.0) -> T:
         pause_s = max(min(2 * pause_s, _USUAL_PAUSE_S), waited_s / 50)
 
 
-def until_housekeeping_has_run(box: Box) -> None:
-    """Wait for one whole round of the hub's periodic work. Each round begins by restoring the PID file."""
-    pid_file = box.state / "pipes/pid"
-    for _ in range(2):
-        pid_file.unlink(missing_ok=True)
-        until(pid_file.exists)
+def settle(*boxes: Box) -> None:
+    """Wait until the hub of each box, in this order, has acted on all that has happened so far.
+
+    A hub reads its team's feed to the end, records and judges the changed files, runs one round of its upkeep, and
+    finishes the jobs that these start. To follow a change through a team, name the hubs along its way:
+    ``settle(member, owner, other_member)``. A hub that is not running is started.
+    """
+    for box in boxes:
+        hub_client.command(box.env, "/v2/settle", {}, patience_s=_SETTLE_S)
 
 
 def until_files_are_newer(box: Box) -> None:

@@ -35,21 +35,27 @@ async def keep_watching(services: Services, histories: Histories, conflicts: Con
             continue
         checked_at = time.monotonic()
         await asyncio.sleep(_HOOK_S)
-        guarded = [entry for _, entry in sorted(services.hub.state.worktrees.items()) if GUARD in entry.layers]
-        used = [entry for entry in guarded if in_use(services, entry)]
-        roots = {entry.worktree: os.fsdecode(to_bytes(from_wire(entry.root))) for entry in used}
-        for worktree in previously_used - roots.keys():
+        used = watch_used_worktrees(services, histories, conflicts)
+        for worktree in previously_used - used:
             services.checkouts.set_watch_state(worktree, WatchState("off"))
-        previously_used = set(roots)
-        histories.keep(roots)
-        for worktree, root in roots.items():
-            state = _state(histories.watching(root), histories.failures.get(root, ""), services.hub.now())
-            services.checkouts.set_watch_state(worktree, state)
-        # Also include the team's repositories that are not in use. The team should still see unmerged changes after
-        # their author has left. Only a team that has chosen an `edits` setting shares them.
-        in_teams = [entry for entry in guarded if services.team.edits(entry.namespace) and not is_scratch(entry)]
-        conflicts.keep({entry.repository for entry in (*used, *in_teams)} - {""})
+        previously_used = used
         await asyncio.sleep(_REST_S)
+
+
+def watch_used_worktrees(services: Services, histories: Histories, conflicts: ConflictWatch) -> set[str]:
+    """Start or keep watching the guarded worktrees that are in use, without blocking. Return their ids."""
+    guarded = [entry for _, entry in sorted(services.hub.state.worktrees.items()) if GUARD in entry.layers]
+    used = [entry for entry in guarded if in_use(services, entry)]
+    roots = {entry.worktree: os.fsdecode(to_bytes(from_wire(entry.root))) for entry in used}
+    histories.keep(roots)
+    for worktree, root in roots.items():
+        state = _state(histories.watching(root), histories.failures.get(root, ""), services.hub.now())
+        services.checkouts.set_watch_state(worktree, state)
+    # Also include the team's repositories that are not in use. The team should still see unmerged changes after
+    # their author has left. Only a team that has chosen an `edits` setting shares them.
+    in_teams = [entry for entry in guarded if services.team.edits(entry.namespace) and not is_scratch(entry)]
+    conflicts.keep({entry.repository for entry in (*used, *in_teams)} - {""})
+    return set(roots)
 
 
 def _state(watched: WatchedCheckout | None, failure: str, now: float) -> WatchState:

@@ -9,7 +9,7 @@ from synapse_git.client import hub_client
 from synapse_git.repo import reflogs
 from tests.hub.team.hosts import NAMESPACE, origin, pair
 from tests.support.box import Box
-from tests.support.waiting import until, until_housekeeping_has_run
+from tests.support.waiting import settle, until
 
 pytestmark = pytest.mark.hub
 
@@ -230,7 +230,7 @@ def test_the_report_has_a_pushed_branch_that_the_holder_left_before_claiming(hos
     holder.done("git", "push", "-qu", "origin", "left", agent="ana")
     holder.done("git", "checkout", "-q", "main")
     # A commit that the hub has not seen by the time of the grant counts as the claim's work.
-    until_housekeeping_has_run(holder)
+    settle(holder)
     claim(holder)
     until(lambda: hub_client.claims(owner.env, namespace=NAMESPACE)[0]["report"]["files"])
     assert not hub_client.claims(owner.env, namespace=NAMESPACE)[0]["report"]["has_further_work"]

@@ -6,7 +6,7 @@ from synapse_git.client import hub_client
 from tests.hub.team.hosts import NAMESPACE, pair
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.hooking import allowed, refused
-from tests.support.waiting import until, until_housekeeping_has_run
+from tests.support.waiting import settle, until
 
 PROPOSE = "echo more >>src/a.py && git commit -qam change && git push -qu origin HEAD"
 
@@ -39,7 +39,7 @@ def squash_on_the_forge(box, host):
 def test_a_commit_right_after_the_pull_is_not_refused(box, team):
     owner, member = team
     # The hub's periodic poll tells its hooks that a claim in this project ends with a merge.
-    until_housekeeping_has_run(owner)
+    settle(owner)
     squash_on_the_forge(box, owner)
     refused(owner.commit("src/a.py", "bob"))
     owner.done("git", "reset", "-q", "--hard")
@@ -97,7 +97,7 @@ def test_work_in_a_later_worktree_counts_and_outlasts_that_worktree(box, tmp_pat
         for worktree in (first, second):
             member.done("git", "worktree", "remove", worktree)
         for _ in range(2):
-            until_housekeeping_has_run(member)
+            settle(member)
         assert claims(owner)[0]["namespace"] == NAMESPACE
         squash_on_the_forge(box, owner)
         member.done("git", "fetch", "-q")
@@ -108,7 +108,7 @@ def test_an_idle_hub_starts_no_process(team):
     def is_idle(host, trace):
         trace.write_text("")
         for _ in range(2):
-            until_housekeeping_has_run(host)
+            settle(host)
         return not trace.read_text()
 
     for host in team:
@@ -125,7 +125,7 @@ def test_without_a_team_a_quick_merge_ends_the_claim_and_a_commit_does_not(box, 
     box.done("git", "switch", "-qc", "work")
     box.done("synapse-git", "claim", "src", "-t", "basket", "--until-merged", agent="ana")
     box.done("sh", "-c", "echo more >>src/a.py && git commit -qam change", agent="ana")
-    until_housekeeping_has_run(box)
+    settle(box)
     assert claims(box)
     script = "echo more >>src/b.py && git commit -qam more && git switch -q main && git merge -q work"
     box.done("sh", "-c", script, agent="ana")
@@ -138,7 +138,7 @@ def test_while_the_owner_is_away_a_members_proof_lifts_its_own_refusal(box, tmp_
         owner.done("synapse-git", "claim", "src/a.py", "-t", "basket", "--until-merged", agent="ana")
         owner.done("sh", "-c", PROPOSE, agent="ana")
         until(lambda: report(owner)["files"] and not report(owner)["has_further_work"])
-        until_housekeeping_has_run(member)
+        settle(member)
         owner.stop_hub()
         squash_on_the_forge(box, member)
         refused(member.commit("src/a.py", "bob"))
@@ -151,7 +151,7 @@ def test_release_on_merge_ends_an_agents_automatic_claim_at_a_squash(box, repo, 
     box.done("git", "switch", "-qc", "work")
     claude("s1").write("src/a.py", "mine\n")
     box.done("git", "commit", "-qam", "change")
-    until_housekeeping_has_run(box)
+    settle(box)
     assert hub_client.claims(box.env)
     box.done("sh", "-c", "git switch -q main && git merge -q --squash work && git commit -qm squashed")
     until(lambda: not hub_client.claims(box.env))

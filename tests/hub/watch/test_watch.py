@@ -9,7 +9,7 @@ from synapse_git.client import hub_client
 from tests.hub.watch.watching import foreign_edits, is_live, recorded, settled, worktree
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.hooking import claim
-from tests.support.waiting import until, until_housekeeping_has_run
+from tests.support.waiting import settle, until
 
 
 @pytest.fixture
@@ -74,7 +74,7 @@ def test_edits_are_not_reported_while_the_holder_is_alone_in_the_worktree(box, r
     box.write("src/a.py", "by ana\n")
     recorded(box)
     # An edit that is not reported leaves no other sign to wait for.
-    until_housekeeping_has_run(box)
+    settle(box)
     claim(box, "bo", "docs", task="t2")
     box.write("src/b.py")
     assert settled(box) == {"src/b.py": ""}

@@ -7,7 +7,7 @@ from tests.history.in_process import copies
 from tests.hub.watch.watching import foreign_edits, is_live, worktree
 from tests.support.hooking import claim
 from tests.support.stopwatch import Stopwatch
-from tests.support.waiting import until, until_housekeeping_has_run
+from tests.support.waiting import settle, until
 
 
 def test_watching_starts_with_a_claim_and_ends_with_the_last_release(box, repo):
@@ -55,7 +55,7 @@ def test_doctor_reports_that_no_copies_can_be_kept(box, repo):
 def test_a_worktree_without_the_guard_is_not_watched(box):
     box.cwd = box.init()
     claim(box, "ana", "src", task="t1")
-    until_housekeeping_has_run(box)
+    settle(box)
     assert worktree(box)["watch"]["state"] == "off"
     assert location.all_histories(box.env) == []
 

@@ -18,7 +18,7 @@ from synapse_git.base import files, processes, versioned_files
 from synapse_git.history.attribution.hook_windows import HookWindow
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment
 from synapse_hub.guard.transport import receipts
-from synapse_hub.threads import in_thread
+from synapse_hub.threads import in_uncounted_thread
 from synapse_hub.watch import other_processes
 
 _MAX_SETTINGS_BYTES = 1 << 20
@@ -51,7 +51,7 @@ def watch(agent: str, root: str, agent_pid: int, own_hook_pid: int, hooks: Seque
     """
     began = processes.started_at(own_hook_pid) if own_hook_pid else None
     window = HookWindow(agent, os.path.realpath(root), began or receipts.current().arrived_at)
-    in_thread(_close_at_exit, window, agent_pid, own_hook_pid, hooks)
+    in_uncounted_thread(_close_at_exit, window, agent_pid, own_hook_pid, hooks)
     return window
 
 

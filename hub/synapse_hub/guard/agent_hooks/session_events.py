@@ -38,7 +38,7 @@ from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.sessions.session_ends import SessionEnds
 from synapse_hub.guard.transport.hook_call import HookCall
-from synapse_hub.threads import in_thread
+from synapse_hub.threads import in_uncounted_thread
 from synapse_hub.watch.histories import Histories
 
 _EXIT_WAIT_S = 3.0
@@ -157,7 +157,7 @@ class SessionEvents:
             # `copilot -p` reports the end of the session after each turn, even if it then waits for a background
             # command. If we ended the session now, a commit in that command would count as the user's. The program may
             # also exit at once, so watch for its exit.
-            in_thread(self._await_exit, session)
+            in_uncounted_thread(self._await_exit, session)
         elif run.event.subagent or not self._goes_on_elsewhere(run):
             self._follow_session(run)
 
@@ -179,7 +179,7 @@ class SessionEvents:
                 self._turn_ends.end_turn(run)
                 # Some programs exit after a turn without reporting the end of the session.
                 if DIALECTS[event.harness].silent_at_exit and (session := self._sessions.get(agent)):
-                    in_thread(self._await_exit, session)
+                    in_uncounted_thread(self._await_exit, session)
             case Moment.INTERRUPT:
                 self._turn_ends.follow_interrupt(run)
             case Moment.END if event.has_successor:

@@ -23,7 +23,7 @@ from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.dialects.agent_event import Dialect, Moment
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.transport.hook_call import HookCall
-from synapse_hub.threads import in_thread
+from synapse_hub.threads import in_uncounted_thread
 
 _MAX_PER_PROMPT = 10
 _WAIT_KEY_PREFIX = "permitted wait "
@@ -136,7 +136,7 @@ class WaitCalls:
             null = subprocess.DEVNULL
             process = subprocess.Popen(line, env=env, cwd="/", stdin=null, stdout=null, start_new_session=True)
             self._running.add(wait)
-        in_thread(self._reap, process, wait)
+        in_uncounted_thread(self._reap, process, wait)
         return True
 
     def _reap(self, process: subprocess.Popen[bytes], wait: tuple[str, str]) -> None:

@@ -9,6 +9,7 @@ from concurrent.futures import Future
 from typing import Any
 
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS
+from synapse_hub.threads import counted
 
 
 class EventLoop:
@@ -25,7 +26,7 @@ class EventLoop:
         self._loop.call_soon_threadsafe(function)
 
     def start[T](self, coroutine: Coroutine[Any, Any, T]) -> Future[T]:
-        return asyncio.run_coroutine_threadsafe(coroutine, self._loop)
+        return counted(asyncio.run_coroutine_threadsafe(coroutine, self._loop))
 
     def wait[T](self, awaitable: Awaitable[T]) -> T:
         async def run() -> T:

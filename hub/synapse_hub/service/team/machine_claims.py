@@ -31,6 +31,7 @@ from synapse_hub.peers.lease_cache import LeaseCache
 from synapse_hub.peers.membership import Membership
 from synapse_hub.service.team import claim_records
 from synapse_hub.service.team.claim_records import ClaimRecord, covering, narrowed, paths_of
+from synapse_hub.threads import counted
 from synapse_hub.writer import Hub
 
 # How long a hook waits for the owner to confirm a release. After that, the request continues in the background.
@@ -339,7 +340,7 @@ class MachineClaims:
             # `finished` has the released paths, and `heir` the recipient of a handoff, until the owner confirms them.
             if (record.finished or record.heir) and key not in self._sending:
                 wait_s = 0.0 if self._forwarder.contact.is_away(record.granted_by) else _CONFIRM_S
-                self._sending[key] = asyncio.create_task(self._send(key)), time.monotonic() + wait_s
+                self._sending[key] = counted(asyncio.create_task(self._send(key))), time.monotonic() + wait_s
 
     async def _send(self, key: TaskKey) -> None:
         """Send the pending releases and handoff of one claim, until nothing is left or a request has no effect."""

@@ -10,7 +10,7 @@ from synapse_git.client import hub_client
 from synapse_git.repo import checkout_ids
 from tests.support.box import Box
 from tests.support.hooking import PAST, allowed, claim, log, script
-from tests.support.waiting import until, until_housekeeping_has_run
+from tests.support.waiting import settle, until
 
 SETTLED_S = 15.0
 
@@ -137,7 +137,7 @@ def test_a_merge_releases_claims_in_the_merged_branchs_checkout(box: Box, repo: 
     claim(box, "ana", "src/a.py", "src/b.py", cwd=linked)
     box.write("src/a.py", cwd=linked)
     allowed(box.git("commit", "-qam", "x", agent="ana", cwd=linked))
-    until_housekeeping_has_run(box)
+    settle(box)
     assert _held(box) == {"t1": ["src/a.py", "src/b.py"]}
     allowed(box.git("merge", "-q", "--no-ff", "--no-edit", "side", agent="ana"))
     _await(box, {"t1": ["src/b.py"]})

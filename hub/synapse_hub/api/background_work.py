@@ -1,0 +1,85 @@
+"""Run the hub's periodic upkeep, and let a client wait until the hub has finished its background work.
+
+The hub acts on many things later: a saved file is recorded after a pause, a commit is found by a poll, and a teammate's
+claim arrives by the feed. A test must know when all that is over, above all to show that something has not happened.
+Start at `BackgroundWork.settle`.
+"""
+
+import asyncio
+import time
+from collections.abc import Callable
+
+from synapse_hub import threads
+from synapse_hub.core.commands import ProbeJournal
+from synapse_hub.core.refusals import Refusal
+from synapse_hub.history_services.conflict_watch import ConflictWatch
+from synapse_hub.history_services.watching import watch_used_worktrees
+from synapse_hub.peers.peer_client import PING_ROUTE
+from synapse_hub.service.services import Services
+from synapse_hub.watch.histories import Histories
+
+_POLL_S = 0.005
+
+
+class BackgroundWork:
+    """Use this class on the event loop only. ``housekeeping`` may block, so it is called in a thread."""
+
+    def __init__(
+        self, services: Services, histories: Histories, conflicts: ConflictWatch, housekeeping: Callable[[], None]
+    ) -> None:
+        self._services = services
+        self._histories = histories
+        self._conflicts = conflicts
+        self._housekeeping = housekeeping
+        self._round_lock = asyncio.Lock()
+
+    async def run_upkeep(self) -> None:
+        """Run one round of the periodic upkeep. The jobs that it starts may still run afterwards."""
+        async with self._round_lock:
+            await asyncio.to_thread(self._housekeeping)
+
+    async def settle(self) -> None:
+        """Return once the hub has acted on all that happened before this call. There is no time limit.
+
+        This covers the feeds of the peers that answer, the watched checkouts, one round of upkeep, and the jobs that
+        they start. It does not cover the prediction of conflicts, nor work that becomes due only at a later time.
+        """
+        for peer in [*self._services.team.peers]:
+            await self._catch_up_with(peer)
+        # A worktree may have come into use just now.
+        watch_used_worktrees(self._services, self._histories, self._conflicts)
+        await self._finish_jobs()
+        await self._publish_changes()
+        # A poll skips what an earlier poll still works on, and the earlier one may have missed the latest change.
+        await self._finish_jobs()
+        # If the client disconnects, the round's thread goes on. So the round must keep its lock.
+        await asyncio.shield(self.run_upkeep())
+        await self._finish_jobs()
+
+    async def _catch_up_with(self, peer: str) -> None:
+        """Wait until this hub has handled the feed of ``peer`` up to the peer's latest event, if the peer answers."""
+        feeds = self._services.peer_feeds
+        if feeds.get(peer):
+            reply = await self._services.forwarder.ask(peer, PING_ROUTE, b"{}")
+            if not isinstance(reply, Refusal) and not reply.reason:
+                await _until(lambda: feeds.has_handled(peer, reply.document["seq"]))
+
+    async def _publish_changes(self) -> None:
+        """Wait until each watched checkout has recorded and published the changes made up to now."""
+        now = time.time()
+        # `checkouts` takes a lock that may be held while a disk is read.
+        checkouts = await asyncio.to_thread(lambda: [*history.checkouts() for history in self._histories.running()])
+        for checkout in checkouts:
+            checkout.wake()
+        await _until(lambda: all(checkout.is_done_until(now) for checkout in checkouts))
+
+    async def _finish_jobs(self) -> None:
+        """Wait for the counted jobs, then for the commands that they have queued, then for the jobs of those."""
+        await _until(threads.is_idle)
+        await self._services.transact(ProbeJournal())
+        await _until(threads.is_idle)
+
+
+async def _until(condition: Callable[[], bool]) -> None:
+    while not condition():
+        await asyncio.sleep(_POLL_S)
