@@ -20,7 +20,7 @@ from synapse_git.base.errors import HubUnreachable, SynapseError
 from synapse_git.client.hub_client import HubConnection, connect
 from tests.faults.scale import times
 from tests.support.box import Box
-from tests.support.waiting import until
+from tests.support.waiting import settle, until
 
 JSON = (("Content-Type", "application/json"),)
 CLIENTS = """
@@ -261,10 +261,7 @@ def test_an_idle_hub_uses_almost_no_cpu(box: Box) -> None:
     """Two rounds of housekeeping cost about 0.01 s. The first round starts threads, so it is not measured."""
     ask(box, "GET", "/v2/health")
     clock = ~box.hub_pid() << 3 | 2  # as clock_getcpuclockid(3) computes it
-    pid_file = box.state / "pipes/pid"
-    until(pid_file.exists)
-    pid_file.unlink()
-    until(pid_file.exists)  # the first round has written it again
+    settle(box)
     before_s = time.clock_gettime(clock)
     time.sleep(4.2)
     assert time.clock_gettime(clock) - before_s < 0.03

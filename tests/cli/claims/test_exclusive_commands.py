@@ -19,7 +19,7 @@ from tests.cli.waiting_claims import until_queued
 from tests.support.box import PROGRAMS, Box
 from tests.support.waiting import until
 
-FREE_WITHIN_S = 10.0
+FREE_WITHIN_S = 30.0
 
 
 class Running:
@@ -146,7 +146,9 @@ def test_the_lock_survives_a_killed_hub(box: Box) -> None:
 def test_slots_limit_the_number_of_concurrent_commands(place: Box) -> None:
     """Two agents start eight commands at once, for two slots."""
     log = place.home / "log"
-    script = f"echo + >>{log}; sleep 0.3; echo - >>{log}"
+    # The first command waits for the second, so both slots are used at once however slowly the commands start.
+    second_has_begun = f"[ $(grep -c + {log}) -ge 2 ]"
+    script = f"echo + >>{log}; until {second_has_begun}; do sleep 0.05; done; sleep 0.3; echo - >>{log}"
     line = [str(PROGRAMS / "synapse-git"), "with", "build", "--slots", "2", "--", "sh", "-c", script]
     agents = [place.env | {"SYNAPSE_AGENT": name} for name in ("ana", "ben")]
     started = [subprocess.Popen(line, cwd=place.cwd, env=agents[number % 2]) for number in range(8)]

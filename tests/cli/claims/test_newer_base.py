@@ -158,9 +158,9 @@ def test_a_wait_stops_fetching_after_three_failures(team, monkeypatch, capsys):
     monkeypatch.setattr("os.environ", bob.env)
     context = Context(bob.env)
     context.directory_option = str(bob.cwd)
-    threads = threading.active_count()
+    threads = set(threading.enumerate())
     with git.unconfined(), base_fetch.while_waiting(context, ["src/a.py"], 60):
-        until(lambda: threading.active_count() == threads)
+        until(lambda: threads.issuperset(threading.enumerate()))
     said = capsys.readouterr().err
     assert said.count("origin/main was not fetched") == 3 and "fetches no more" in said
 

@@ -166,6 +166,7 @@ def test_status_explains_a_suspended_run_and_its_waiter(box, repo):
         assert box.synapse("release", "--dismiss", "job").code == 1
 
         os.kill(command, signal.SIGSTOP)
+        until(lambda: psutil.Process(command).status() == psutil.STATUS_STOPPED)
         shown = box.synapse("status", "job").out
         os.kill(command, signal.SIGCONT)
         assert "is suspended" in shown and f"kill -CONT {command}\n" in shown and "run-next" in shown

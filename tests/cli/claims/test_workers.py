@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from tests.support.waiting import until
+from tests.support.waiting import settle, until
 
 
 def foreign_edits(box):
@@ -18,7 +18,8 @@ def test_a_scripts_edit_is_logged_silently_but_a_revert_is_reported(box, repo):
     box.done("synapse-git", "claim", "src/b.py", agent="bob")
     box.done("synapse-git", "diff")
     box.write("src/b.py", "by bob\n")
-    until(lambda: foreign_edits(box))
+    settle(box)
+    assert foreign_edits(box)
     assert "changed" not in box.done("synapse-git", "inbox", agent="bob")
     assert "somebody changed" not in box.synapse("status").text
     box.write("src/b.py", original)

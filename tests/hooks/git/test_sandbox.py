@@ -128,6 +128,7 @@ def test_relayed_requests_for_other_repositories_or_routes_are_refused(box, repo
         ("/v2/worktrees", json.dumps({"worktree": "wt:" + "0" * 20, "root": str(other)}).encode(), ()),
         ("/v2/recoveries", json.dumps({"root": str(other)}).encode(), ()),
         ("/v2/web", b"{}", ()),
+        ("/v2/settle", b"{}", ()),
         ("/v2/team/join", b"{}", ()),
         ("/v2/ping", b"", [("Synapse-Agent", "a\r\nContent-Length: 0")]),
     ):

@@ -11,6 +11,7 @@ from tests.hub.team import network
 from tests.hub.team.hosts import Host, join, origin, pair, start_team
 from tests.hub.team.network import Network, Wired
 from tests.support.box import Box
+from tests.support.waiting import settle
 
 missing = cache(network.missing)
 
@@ -36,6 +37,8 @@ def shared(running: tuple[Host, Host]) -> Iterator[tuple[Host, Host]]:
     yield running
     for host in running:
         host.clear()
+    # The next test must not find these claims in the member's cache.
+    settle(*running)
 
 
 @pytest.fixture

@@ -15,8 +15,11 @@ from synapse_git.client import hub_client
 from tests.support.box import Box, Result
 
 NAMESPACE = "acme/api"
-PROMPTLY_S = 10.0
-"""How soon a change must have reached another hub."""
+PROMPTLY_S = 14.0
+"""How soon a change must have reached another hub.
+
+This outlasts a member's longest pause before it reconnects, but not the pause between the keep-alives of an idle feed.
+"""
 
 
 class Host(Box):

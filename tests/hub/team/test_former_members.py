@@ -6,7 +6,7 @@ import pytest
 
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, invite, join, pair
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.support.waiting import until
+from tests.support.waiting import settle, until
 
 
 @pytest.fixture
@@ -72,6 +72,7 @@ def test_a_removed_machines_claim_keeps_its_holders_name(team, newcomer):
     member.done("synapse-git", "claim", "src", agent="kim")
     owner.done("synapse-git", "team", "remove", NAMESPACE, "b")
     owner.done("synapse-git", "hub", "restart")
+    settle(newcomer)
     for host in (owner, newcomer):
         for words in (("check", "src/a.py"), ("claim", "src/a.py"), ("status", "--all-hosts")):
             shown = host.synapse(*words).text

@@ -12,7 +12,7 @@ import time
 import pytest
 
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, pair, saved_claims_file
-from tests.support.waiting import until
+from tests.support.waiting import settle, until
 
 DAY_S = 86_400
 
@@ -20,7 +20,8 @@ DAY_S = 86_400
 def claim_and_save(owner, member, *arguments):
     """Let the owner's agent ana take a claim, and wait until the member has saved it."""
     owner.done("synapse-git", "claim", *arguments, agent="ana")
-    until(saved_claims_file(member).exists, PROMPTLY_S)
+    settle(member)
+    assert saved_claims_file(member).exists()
 
 
 def is_refused(host, path, agent="ben"):
@@ -44,7 +45,8 @@ def test_inv_mh_5_a_known_claim_refuses_while_the_owner_is_away(box, tmp_path):
         assert "SYNAPSE_OVERRIDE" in refused.err
         b.done("env", "SYNAPSE_OVERRIDE=agreed", "git", "commit", "-qm", "x")
         a.done("synapse-git", "release", "src", agent="ana")
-        until(lambda: not saved_claims_file(b).exists(), 3 * PROMPTLY_S)
+        settle(b)
+        assert not saved_claims_file(b).exists()
         a.stop_hub()
         assert b.commit("src/b.py", "ben").code == 0
 

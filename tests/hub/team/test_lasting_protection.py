@@ -5,6 +5,7 @@ import pytest
 from tests.hub.team.hosts import NAMESPACE
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
+from tests.support.waiting import settle
 
 FORCE = "synapse-git release src --force --reason needed"
 
@@ -37,6 +38,7 @@ def test_a_clone_stays_in_its_team_when_its_remote_changes(team):
 @pytest.mark.parametrize(("holder", "forcer"), [(0, 1), (1, 0), (1, 1)], ids=["owner's", "member's", "user's"])
 def test_an_agent_needs_approval_to_force_a_persons_or_another_machines_claim(team, holder, forcer):
     team[holder].done("synapse-git", "claim", "src", "-t", "basket")
+    settle(team[forcer])
     agent = start_agent(team[forcer])
     for command in (f"{FORCE} --agent somebody", FORCE):
         assert "who has claimed src" in agent.run(command, check=False).text
@@ -48,7 +50,7 @@ def test_an_agent_may_force_a_local_scripts_claim_and_a_person_any(team):
     owner, member = team
     member.done("synapse-git", "claim", "src", agent="worker")
     assert not start_agent(member).run(FORCE).question
-    owner.done("synapse-git", "claim", "src", "--wait", "20s", agent="ana")
+    owner.done("synapse-git", "claim", "src", "--wait", "50s", agent="ana")
     member.done("sh", "-c", FORCE)
 
 

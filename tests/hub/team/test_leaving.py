@@ -3,7 +3,7 @@
 import pytest
 
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, heard, invite, join
-from tests.support.waiting import until
+from tests.support.waiting import settle, until
 
 
 def test_leaving_ends_the_membership_and_the_claims(team: tuple[Host, Host]) -> None:
@@ -42,8 +42,7 @@ def test_a_removed_member_loses_its_claims_and_its_requests_are_refused(team: tu
     assert removed.code == 0 and "free for others in a minute: login" in removed.out
     heard(b)
     until(lambda: "nothing is claimed" in b.synapse("status").out, PROMPTLY_S)
-    told = b.synapse("inbox", agent="ben").out
-    assert "task login (src/a.py) is no longer yours, according to a" in told
+    until(lambda: "task login (src/a.py) is no longer yours, according to a" in b.synapse("inbox", agent="ben").out)
     refused = b.synapse("claim", "docs", "--json", agent="ben").json()
     assert refused["reason"] == "NOT_AUTHORISED" and "team join" in refused["fix"]
     assert "team leave" in refused["fix"]
@@ -98,6 +97,7 @@ def test_a_member_removed_while_offline_loses_its_claims_and_is_notified(
     assert b.commit("src/a.py", "cy").code == 0
     b.stop_hub()
     assert b.synapse("status", "--json").json()["claims"] == []
+    settle(b)
     assert b.synapse("inbox", agent="ben").out.count(lost) == 1
 
 

@@ -66,12 +66,15 @@ class Machine:
 
     def check_told_and_fenced(self):
         """Assert that ana was notified and cannot renew, that her `run` fails, and that her `with` reports the loss."""
-        inbox = self.host.synapse("inbox", agent="ana").out
         for task in EXPLICIT:
-            assert any(f"task {task} " in line and "claim it again" in line for line in inbox.splitlines()), inbox
+            until(partial(self._was_told_to_claim_again, task))
             assert self.host.synapse("renew", "-t", task, agent="ana").code == 1
         assert self.commands["run"].wait(PATIENCE_S) != 0
         assert "was lost" in self.commands["lock"].communicate("", timeout=PATIENCE_S)[1]
+
+    def _was_told_to_claim_again(self, task):
+        inbox = self.host.synapse("inbox", agent="ana").out
+        return any(f"task {task} " in line and "claim it again" in line for line in inbox.splitlines())
 
     def check_waiters_hold(self):
         for waiter in self.waiters.values():

@@ -5,6 +5,7 @@ import pytest
 from tests.hub.team.hosts import Host, invite, join, pair
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.box import Box
+from tests.support.waiting import settle
 
 pytestmark = pytest.mark.hub
 
@@ -18,6 +19,7 @@ def member(tmp_path_factory):
         assert join(c, *invite(a)).code == 0
         assert b.commit("src/a.py", "ben").code == 0
         c.done("synapse-git", "claim", "src/a.py", "-t", "basket", agent="cy")
+        settle(b)
         yield b
 
 

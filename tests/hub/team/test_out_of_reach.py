@@ -10,7 +10,7 @@ import pytest
 
 from tests.hub.team import two_hubs
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, free_port, pair
-from tests.support.waiting import until
+from tests.support.waiting import settle, until
 
 
 @contextmanager
@@ -25,6 +25,7 @@ def asleep(host):
 
 def test_status_warns_in_the_teams_repositories_until_the_owner_is_back(team):
     a, b = team
+    settle(b)
     assert "warning" not in b.synapse("status").out
     a.stop_hub()
     b.stop_hub()  # a hub that has had no contact since its start must warn too

@@ -9,7 +9,7 @@ from tests.hub.team import two_hubs
 from tests.hub.team.hosts import PROMPTLY_S, Host, join, origin, start_team
 from tests.hub.team.two_hubs import NAMESPACE
 from tests.support.releases import Installation
-from tests.support.waiting import until
+from tests.support.waiting import settle, until
 
 WHOLE_CLAIMS_ONLY = "b2d6dde"  # 0.18.0
 TASK = {"namespace": NAMESPACE, "task_id": "t"}
@@ -67,9 +67,11 @@ def test_with_an_earlier_release_the_refusal_names_the_whole_task(box, tmp_path,
         new.done("synapse-git", "claim", "x", "y", "-t", "own")
         assert "task own keeps y" in new.done("synapse-git", "release", "x")
         old.done("synapse-git", "claim", "single", "-t", "small")
+        settle(new)
         new.done("synapse-git", "release", "single", "--force", "--reason", "gone")
 
         old.done("synapse-git", "claim", "one", "two", "-t", "big")
+        settle(new)
         refused = new.synapse("release", "one", "--force", "--reason", "is gone", "--json")
         command = refused.json()["fix"].rpartition(": ")[2]
         assert refused.code and command == "synapse-git release -t big --force --reason 'is gone'"

@@ -10,7 +10,7 @@ from tests.hub.team import two_hubs
 from tests.hub.team.far_member import far_pair
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, invite, join
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.support.waiting import until
+from tests.support.waiting import settle, until
 
 
 def test_after_two_timeouts_commits_skip_the_owner_until_a_probe_succeeds(tmp_path, monkeypatch):
@@ -62,7 +62,7 @@ def test_an_edit_during_a_feed_gap_is_reported_only_if_it_followed_the_claim(box
         time.sleep(2)  # more than the tolerance for differences between the hubs' clocks
         owner.done("synapse-git", "claim", "src", agent="ana")
         agent.write("src/a.py")
-        time.sleep(2)  # nothing shows that the edit was judged without the claim
+        settle(member)  # the edit is judged without the claim
         link.heal()
         told = []
 

@@ -16,7 +16,7 @@ from synapse_hub.hub_config import ListenAddress
 from tests.hub.services import running
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, join, origin, start_team
 from tests.hub.team.two_hubs import Side, Way, pair
-from tests.support.waiting import until
+from tests.support.waiting import settle, until
 
 
 def owner(host):
@@ -42,7 +42,7 @@ def test_claims_move_with_the_namespace_and_every_member_follows(box, tmp_path):
         before = held(a)
         refused = a.synapse("team", "transfer", NAMESPACE, "c")
         assert refused.code == 1 and "--listen" in refused.text, refused.text
-        words = ["synapse-git", "claim", "src/a.py", "-t", "next", "--agent", "cy", "--wait", "30"]
+        words = ["synapse-git", "claim", "src/a.py", "-t", "next", "--agent", "cy", "--wait", "5m"]
         waiter = stack.enter_context(subprocess.Popen(words, cwd=c.cwd, env=c.env, stdout=subprocess.DEVNULL))
         stack.callback(waiter.kill)
         until(lambda: "c/cy" in a.synapse("inbox", agent="ana").out, PROMPTLY_S)
@@ -52,9 +52,10 @@ def test_claims_move_with_the_namespace_and_every_member_follows(box, tmp_path):
         assert owner(c) == "b"
         assert held(b) == {"a": ("a/ana", before["a"][1]), "b": ("ana", before["b"][1]), "c": before["c"]}
         a.done("synapse-git", "release", "-t", "a", agent="ana")
-        assert waiter.wait(10) == 0
+        assert waiter.wait(30) == 0
         assert held(b)["next"][1] > max(epoch for _, epoch in before.values())
         assert "c/ana" in a.commit("src/c.py", "dan").text
+        settle(b, c)
         assert "no longer yours" not in c.synapse("inbox", agent="ana").out + b.synapse("inbox", agent="ana").out
 
         c.stop_hub()

@@ -9,7 +9,7 @@ from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, origin, start_team
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
 from tests.support.box import Box
-from tests.support.waiting import until
+from tests.support.waiting import settle, until
 
 
 def listed(host: Host, root: Path) -> dict[str, Any]:
@@ -75,13 +75,6 @@ def test_a_members_agent_is_warned_once_about_changing_a_colleagues_file(team):
     agent = SimulatedAgent.started(member)
     agent.run_script("echo changed >>src/b.py")
     until(lambda: "changed src/b.py" in owner.synapse("inbox", agent="dora").out)
-    # Mail keeps its order, so a notice from the owner would arrive before this.
-    owner.done("synapse-git", "send", "--to", f"{member.name}/{agent.name}", "the last word", agent="dora")
-    heard = [agent.heard()]
-
-    def has_heard_all():
-        heard.append(agent.heard_by_next_call())
-        return "the last word" in "".join(heard)
-
-    until(has_heard_all)
-    assert "".join(heard).count("you changed src/b.py") == 1
+    settle(owner, member)
+    heard = agent.heard() + agent.heard_by_next_call()
+    assert heard.count("you changed src/b.py") == 1

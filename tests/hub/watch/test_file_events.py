@@ -9,6 +9,7 @@ import subprocess
 import sys
 import time
 from contextlib import closing
+from functools import partial
 
 import pytest
 
@@ -58,6 +59,13 @@ class Watched:
             return not self.scans
 
         until(without_a_scan)
+
+    def wait_until_idle(self):
+        """Wait until the background thread has published all changes, including those that have woken it again."""
+        for _ in range(2):
+            now = time.time()
+            self.checkout.wake()
+            until(partial(self.checkout.is_done_until, now))
 
     def sync(self):
         """Run a sync point, and return the history's copies by path."""
@@ -334,15 +342,15 @@ def test_an_overflow_of_the_queue_loses_nothing(box, place, watched, queue, monk
 @pytest.mark.parametrize("name", ["index.lock", "rebase-merge"])
 def test_background_recording_waits_while_git_holds_its_lock(box, place, watched, name):
     """In the middle of a Git operation, changes cannot be attributed. A stale lock does not delay the recording."""
+    watched.wait_until_idle()
     lock = place / ".git" / name
     lock.touch()
     os.utime(lock, (0, time.time() + 30))
-    time.sleep(0.3)
     box.write("src/a.py")
-    time.sleep(0.6)
+    time.sleep(0.6)  # longer than the pause after which a write is recorded
     assert copies(box.env, place) == {}
     os.utime(lock, (0, 0))
-    until(lambda: copies(box.env, place), 5.0)
+    until(lambda: copies(box.env, place))
 
 
 @INOTIFY

@@ -6,7 +6,7 @@ import signal
 import pytest
 
 from synapse_git.client import hub_client
-from tests.hub.watch.watching import foreign_edits, is_live, recorded, settled, worktree
+from tests.hub.watch.watching import foreign_edits, is_live, settled, worktree
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.hooking import claim
 from tests.support.waiting import settle, until
@@ -72,8 +72,6 @@ def test_edits_are_not_reported_while_the_holder_is_alone_in_the_worktree(box, r
     claim(box, "ana", "src", task="t1")
     until(lambda: is_live(box))
     box.write("src/a.py", "by ana\n")
-    recorded(box)
-    # An edit that is not reported leaves no other sign to wait for.
     settle(box)
     claim(box, "bo", "docs", task="t2")
     box.write("src/b.py")

@@ -7,7 +7,7 @@ from synapse_git.base import repo_paths
 from synapse_git.client import hub_client
 from synapse_git.history.lines.writers import names
 from tests.history.in_process import store_of
-from tests.support.waiting import until
+from tests.support.waiting import settle
 
 
 def worktree(box, cwd=None):
@@ -35,12 +35,13 @@ def foreign_edits(box, cwd=None):
 def settled(box, cwd=None):
     """Wait until the hub has judged all earlier changes, and return `foreign_edits`.
 
-    This writes a marker file into src and waits for its report. So somebody must hold src, and must not be alone in the
-    worktree.
+    To show that edits are reported at all, this writes a marker file into src. So somebody must hold src, and must not
+    be alone in the worktree.
     """
     marker = f"src/marker-{time.monotonic_ns()}"
     box.write(marker, f"{marker}\n", cwd=cwd)
-    until(lambda: marker in foreign_edits(box, cwd))
+    settle(box)
+    assert marker in foreign_edits(box, cwd)
     return {path: by for path, by in foreign_edits(box, cwd).items() if "marker" not in path}
 
 
