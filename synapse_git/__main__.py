@@ -1,12 +1,13 @@
 """The entry point of the ``synapse-git`` and ``git-synapse`` commands.
 
 Until `_isolate` has run, any import may load a module of the user's project. So this file imports only modules that are
-built in or already loaded.
+built in or already loaded, and other modules lazily.
 """
 
 import gc
 import os
 import sys
+lazy import threading
 
 _OWN_PACKAGES = ("synapse_git", "synapse_hub", "synapse_hooks")
 _LIBRARY_DIRECTORIES = ("site-packages", "dist-packages", "lib-dynload")
@@ -20,6 +21,7 @@ def main() -> None:
     try:
         from synapse_git.cli import app  # noqa: PLC0415 - `_isolate` must run first
 
+        threading.excepthook = app.end_after_thread_error
         status = app.main(sys.argv, os.environ)
     # Ctrl-C may come while the modules are still being imported.
     except KeyboardInterrupt:

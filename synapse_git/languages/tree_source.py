@@ -4,13 +4,18 @@
 continues, or that it decorates. Rows count from 0.
 """
 
-import importlib
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import cache, cached_property
 from itertools import accumulate
 
 from tree_sitter import Language, Parser
+lazy import tree_sitter_go
+lazy import tree_sitter_java
+lazy import tree_sitter_javascript
+lazy import tree_sitter_python
+lazy import tree_sitter_rust
+lazy import tree_sitter_typescript
 
 from synapse_git.history.lines.line_matching import indentation
 from synapse_git.languages import tree_declarations, tree_names, tree_scopes, tree_uses
@@ -18,14 +23,15 @@ from synapse_git.languages.source import Anchor, Mention
 from synapse_git.languages.symbols import Declarations, Use
 from synapse_git.languages.tree_nodes import Node
 
-_GRAMMARS = {
-    "JavaScript": ("tree_sitter_javascript", "language"),
-    "TypeScript": ("tree_sitter_typescript", "language_typescript"),
-    "TSX": ("tree_sitter_typescript", "language_tsx"),
-    "Go": ("tree_sitter_go", "language"),
-    "Rust": ("tree_sitter_rust", "language"),
-    "Java": ("tree_sitter_java", "language"),
-    "Python": ("tree_sitter_python", "language"),
+# Each lambda keeps the import of its grammar lazy.
+_GRAMMARS: dict[str, Callable[[], object]] = {
+    "JavaScript": lambda: tree_sitter_javascript.language(),
+    "TypeScript": lambda: tree_sitter_typescript.language_typescript(),
+    "TSX": lambda: tree_sitter_typescript.language_tsx(),
+    "Go": lambda: tree_sitter_go.language(),
+    "Rust": lambda: tree_sitter_rust.language(),
+    "Java": lambda: tree_sitter_java.language(),
+    "Python": lambda: tree_sitter_python.language(),
 }
 _WORD = re.compile(rb"[\w$\x80-\xff]+")
 _COMMENT_MARKERS = {"Java": b"//", "Python": b"#"}
@@ -45,8 +51,7 @@ _DECORATORS = frozenset({"decorator", "attribute_item", "annotation", "marker_an
 
 @cache
 def _language(name: str) -> Language:
-    module, function = _GRAMMARS[name]
-    return Language(getattr(importlib.import_module(module), function)())
+    return Language(_GRAMMARS[name]())
 
 
 def parse(language: str, content: bytes) -> Node:

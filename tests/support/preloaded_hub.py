@@ -29,6 +29,7 @@ lazy from synapse_git.base import shared_mounts
 lazy from synapse_git.base.libgit2 import pygit2
 lazy from synapse_git.history import sharing
 lazy from synapse_git.history.storage import selection
+lazy from synapse_hub import upgrade
 lazy from synapse_hub.__main__ import main
 lazy from synapse_hub.api.app import add_host_routes, make_app
 
@@ -37,12 +38,8 @@ DEADLINE_VARIABLE = "SYNAPSE_TEST_DEADLINE_FACTOR"
 _PROGRAM = ["-I", "-m", "synapse_hub"]
 _RUN = ["run", "--detach"]
 _ON_JOURNAL = ("verify", "export", "import", "share", "standby")
-# Modules that a hub imports only when it needs them, most of them when it first talks to another hub.
-_LOADED_LATE = (
-    *("synapse_hub.peers.identity", "synapse_hub.peers.standby_hubs", "httpx", "httpcore", "anyio._backends._asyncio"),
-    *("platformdirs", "uvicorn.lifespan.off", "uvicorn.protocols.websockets.auto"),
-    *("synapse_hub.watch.inotify_events", "encodings.ascii", "encodings.idna", "encodings.utf_8_sig"),
-)
+# Modules that a hub imports while it starts, and that `load_everything` leaves out.
+_LOADED_LATE = ("synapse_hub.peers.standby_hubs", "uvicorn.lifespan.off", "uvicorn.protocols.websockets.auto")
 _SET_CHILD_SUBREAPER = 36  # of prctl(2)
 _MESSAGE_BYTES = 1 << 17
 
@@ -139,6 +136,8 @@ def _serve(line: socket.socket) -> int:
 
 def _warm_up() -> None:
     """Import and compile in advance what each hub would otherwise load on first use."""
+    if hasattr(upgrade, "load_everything"):  # `tests.comparison` may run a release that lacks it
+        upgrade.load_everything()
     for module in _LOADED_LATE:
         with suppress(ImportError):  # psycopg is an extra
             import_module(module)
