@@ -1,6 +1,6 @@
-"""The fields that `status` and the hub's ``GET /v2/overview`` both report for a worktree and its writers.
+"""The fields that ``status --json`` and ``GET /v2/overview`` both report for a worktree and its writers.
 
-A "writer" is an agent or the user. Each view adds its own fields in subclasses.
+A "writer" is an agent or the user. The overview adds more fields in subclasses.
 """
 
 from collections.abc import Sequence

@@ -3,22 +3,34 @@
 The agent still sees who holds which paths there. The user sees everything.
 """
 
+import os
+
 from msgspec.structs import replace
 
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.cli.status.overview import Overview, StatusScope
 from synapse_git.client.claim_document import Claim
 from synapse_git.protocol.machines import RemoteMachine
+from synapse_git.protocol.overview import OverviewRow
+from synapse_git.repo.checkout import Checkout
 
 
-def without_texts(overview: Overview) -> Overview:
-    """Remove the notes and checkpoints of other projects' claims, and the prompts of other teams' agents."""
+def without_texts(overview: Overview, here: Checkout | None) -> Overview:
+    """Remove the notes and checkpoints of other projects' claims, and the prompts and answers of their agents.
+
+    ``here`` is the checkout in which the agent runs the command.
+    """
     scope = overview.scope
+
+    def is_own(repository: str) -> bool:
+        return bool(scope.here or (here and os.path.realpath(repository) == os.path.realpath(here.outer.common_dir)))
 
     def cleaned(claims: list[Claim]) -> list[Claim]:
         return [claim if may_read(claim, scope) else claim_without_texts(claim) for claim in claims]
 
     return overview._replace(
+        rows=[row if is_own(row.repository) else _row_without_texts(row) for row in overview.rows],
+        items=[item if is_own(item.repository) else replace(item, detail="") for item in overview.items],
         claims=cleaned(overview.claims),
         colleagues_claims=cleaned(overview.colleagues_claims),
         hosts=overview.hosts and [host | {"claims": cleaned(host["claims"])} for host in overview.hosts],
@@ -35,6 +47,10 @@ def may_read(claim: Claim, scope: StatusScope) -> bool:
 
 def claim_without_texts(claim: Claim) -> Claim:
     return {**claim, "note": "", "checkpoint": None}
+
+
+def _row_without_texts(row: OverviewRow) -> OverviewRow:
+    return replace(row, agents=[replace(agent, prompt="", task="", error="", answer="") for agent in row.agents])
 
 
 def _machine_without_prompts(machine: RemoteMachine, scope: StatusScope) -> RemoteMachine:

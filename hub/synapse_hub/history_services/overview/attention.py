@@ -19,11 +19,14 @@ from synapse_git.landing.model import activity, results
 from synapse_git.protocol.items import Item
 from synapse_git.protocol.worktrees import RunningWait
 from synapse_git.repo import refs
-from synapse_git.views import backlog, branch_states, colleague_messages, conflict_items, needs_you, wait_items
+from synapse_git.views import backlog, branch_states, conflict_items, needs_you, side_by_side, wait_items
 from synapse_git.views.branch_states import BranchState
-from synapse_git.views.colleague_messages import UnreadMessage
 from synapse_git.views.conflict_items import Predicted
 from synapse_git.views.reader import Reader
+from synapse_git.views.unseen_turns import Branches
+from synapse_hub.history_services.overview import colleague_messages
+from synapse_hub.history_services.overview.details import Details, Location
+from synapse_hub.history_services.overview.places import clock_ahead
 from synapse_hub.history_services.overview.refreshed import Refreshed, StampedReader
 from synapse_hub.service.checkout_memory import CheckoutMemory
 from synapse_hub.service.scratch_worktrees import is_scratch
@@ -74,14 +77,14 @@ class Attention:
         # First wait for any read that is already running. It may have missed the latest change, so another follows.
         await self._wait_for_read(patience_s)
         if self._running_read is None:
-            entries = [entry for entry in self._hub.state.worktrees.values() if not is_scratch(entry)]
-            worktree_locations = {
-                entry.worktree: (entry.repository, from_wire(entry.root)) for entry in entries if entry.repository
-            }
+            entries = [
+                entry for entry in self._hub.state.worktrees.values() if entry.repository and not is_scratch(entry)
+            ]
+            locations = {entry.worktree: Location(from_wire(entry.root), entry.repository) for entry in entries}
             conflicts = dict(self._checkouts.predicted)
-            read = partial(
-                self._read, worktree_locations, conflicts, self._messages(), self._waiters.current(), at_once
-            )
+            # A `local:` namespace belongs to no team.
+            in_teams = [entry.repository for entry in entries if not entry.namespace.startswith("local:")]
+            read = partial(self._read, locations, conflicts, self._messages(in_teams), self._waiters.current(), at_once)
             self._running_read = asyncio.ensure_future(in_own_thread(read))
             self._read_started_at = time.monotonic()
             await self._wait_for_read(patience_s)
@@ -111,19 +114,25 @@ class Attention:
         self._polls_left -= 1
         return await self.items(at_once=True)
 
-    def _messages(self) -> list[Item]:
-        """Return colleagues' unread messages to the user as items, listed under a repository that is in a team."""
-        state = self._hub.state
-        # Messages are dated by the hub's lease clock. Adding this converts their times to the wall clock.
-        clock_ahead = time.time() - self._hub.now()
-        unread = []
-        for mail in state.mail.box(self._person):
-            unread.append(UnreadMessage(mail.seq, mail.sent.sender, mail.sent.body, mail.sent.at + clock_ahead))
-        for entry in state.worktrees.values():
-            # A `local:` namespace belongs to no team.
-            if entry.repository and not entry.namespace.startswith("local:"):
-                return colleague_messages.items(unread, entry.repository)
-        return []
+    async def items_now(self, details: Details, waits: Sequence[RunningWait], asker: str) -> list[Item]:
+        """Read the items of the worktrees in ``details`` without the cache, and word them for the agent ``asker``."""
+        reader = Reader(self._person, agent_names.is_session(asker))
+        locations = {worktree: place for worktree, place in details.locations.items() if place.repository}
+        repositories = sorted({place.repository for place in locations.values()})
+        conflicts = {one: self._checkouts.predicted.get(one, ()) for one in repositories}
+        messages = self._messages(repositories) if reader.is_person(asker) else []
+
+        def read(repository: str) -> list[Item]:
+            return _backlog(repository, reader, partial(details.branches_of, repository))
+
+        backlogs = await in_own_thread(side_by_side.read_each, repositories, read)
+        return await in_own_thread(self._find, locations, chain(messages, *backlogs.values()), conflicts, waits, reader)
+
+    def _messages(self, repositories: Sequence[str]) -> list[Item]:
+        """Return colleagues' unread messages to the user as items, listed under the first of ``repositories``."""
+        if not repositories:
+            return []
+        return colleague_messages.items(self._hub.state.mail.box(self._person), clock_ahead(self._hub), repositories[0])
 
     async def _wait_for_read(self, patience_s: float) -> None:
         """Wait for the running read, if any, until it is ``patience_s`` old. If it has finished, store its result."""
@@ -136,7 +145,7 @@ class Attention:
 
     def _read(
         self,
-        worktree_locations: Mapping[str, tuple[str, str]],
+        locations: Mapping[str, Location],
         conflicts: Predicted,
         messages: list[Item],
         waits: Sequence[RunningWait],
@@ -144,36 +153,41 @@ class Attention:
     ) -> list[Item]:
         # A `Reader` is the person for whom the items are worded.
         reader = Reader(self._person)
-        worktrees = {root: repository for repository, root in worktree_locations.values()}
-        sources = {repository: self._source(repository, reader) for repository in set(worktrees.values())}
+        sources = {place.repository: self._source(place.repository, reader) for place in locations.values()}
         backlogs = self._backlogs.get(sources, at_once=at_once)
-        items = chain(
-            messages,
-            wait_items.stuck(os.environ, self._actors(), waits, worktree_locations, reader),
-            *backlogs.values(),
-        )
-        return needs_you.find(os.environ, worktrees, items, conflicts, reader, waits)
+        return self._find(locations, chain(messages, *backlogs.values()), conflicts, waits, reader)
+
+    def _find(
+        self,
+        locations: Mapping[str, Location],
+        stored: Iterable[Item],
+        conflicts: Predicted,
+        waits: Sequence[RunningWait],
+        reader: Reader,
+    ) -> list[Item]:
+        """Add the stuck waits, the questions and the conflicts to the ``stored`` items."""
+        places = {worktree: (place.repository, place.root) for worktree, place in locations.items()}
+        stuck = wait_items.stuck(os.environ, self._actors(), waits, places, reader)
+        return needs_you.find(os.environ, dict(locations.values()), chain(stored, stuck), conflicts, reader, waits)
 
     def _source(self, repository: str, reader: Reader) -> StampedReader[list[Item]]:
-        """Return a reader for the repository's backlog.
-
-        Without the guard installed, the backlog is empty, because the hub runs Git only in guarded repositories.
-        """
+        """Return a reader for the repository's backlog."""
 
         def stamp() -> object:
             return layout.has_guard(repository) and (backlog.stamp(os.environ, repository), time.time() // _MAX_AGE_S)
 
-        def read() -> list[Item]:
-            branches = partial(self._branches_of, repository)
-            return backlog.read(os.environ, repository, reader, branches) if layout.has_guard(repository) else []
-
-        return StampedReader(stamp, read)
+        return StampedReader(stamp, partial(_backlog, repository, reader, partial(self._branches_of, repository)))
 
     def _branches_of(self, repository: str) -> Mapping[str, BranchState]:
         stamp = branch_states.stamp(repository)
         if repository not in self._branches or self._branches[repository][0] != stamp:
             self._branches[repository] = stamp, branch_states.read(repository)
         return self._branches[repository][1]
+
+
+def _backlog(repository: str, reader: Reader, branches: Branches) -> list[Item]:
+    """Read the repository's backlog. Without the guard it is empty: the hub runs Git only in guarded repositories."""
+    return backlog.read(os.environ, repository, reader, branches) if layout.has_guard(repository) else []
 
 
 def _disk_stamp(repositories: Iterable[str]) -> list[object]:

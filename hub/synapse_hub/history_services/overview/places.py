@@ -29,7 +29,7 @@ from synapse_git.views import conflict_items, needs_you, other_sides, worktree_r
 from synapse_git.views.branch_states import BranchState
 from synapse_hub.core.claim import Claim, TreeKey
 from synapse_hub.history_services.overview.day import DayTimeline
-from synapse_hub.history_services.overview.details import CheckoutDetails, Details
+from synapse_hub.history_services.overview.details import Details
 from synapse_hub.service.checkout_memory import CheckoutMemory
 from synapse_hub.service.shown_paths import SHOWN_PATHS
 from synapse_hub.writer import Hub
@@ -68,6 +68,7 @@ class Places:
         self._day = day
         self._details = details
         self._seen = dict(checkouts.present(time.time()))
+        self._all_waits = waits
         # Leave out the waits of sessions that have ended. The exception is a waiting claim request (it has a `task`),
         # which can outlast its session.
         self._waits = [
@@ -95,7 +96,40 @@ class Places:
         # Sort by path. "~~" puts the rows of shared claims, which have no path, after the worktrees.
         order = sorted(places, key=lambda tree: (_for_display(self._root(tree[1])) or "~~", tree))
         names = worktree_rows.short_names({self._root(worktree) for _, worktree in order} - {""})
-        return worktree_rows.by_urgency(self._worktree(tree, places[tree], names) for tree in order)
+        return worktree_rows.by_urgency(
+            self._worktree(tree, self._holders(tree, places[tree]), names) for tree in order
+        )
+
+    def without_claims(self, present: Mapping[str, Collection[str]]) -> list[OverviewRow]:
+        """List every worktree in the details for `status`, which has a section of its own for claims.
+
+        ``present`` has the agents that hold a claim or were recently active, by worktree id.
+        """
+        locations = self._details.locations
+        names = worktree_rows.short_names({self._root(worktree) for worktree in locations})
+        return [self._worktree(("", one), self._writers(one, present.get(one, ())), names) for one in locations]
+
+    def _writers(self, worktree: str, present: Iterable[str]) -> list[Agent]:
+        """Return the worktree's running sessions, and whoever has uncommitted changes or a waiting call there."""
+        details = self._details.of(worktree)
+        names = {*details.work, *(call.agent for call in details.asking)}
+        for name in present:
+            state = self._details.agents.of(name)
+            if state.state in ("working", "idle") and not state.is_hidden and agent_names.SUBAGENT not in name:
+                names.add(name)
+        writers = []
+        for name in () if details.gone else names:
+            # A subagent without changes has no line, so its session shows its waits.
+            waits = [_wait(wait) for wait in self._all_waits if agent_names.related(wait.agent, name)]
+            writers.append(msgspec.structs.replace(self._agent(name, ("", worktree)), waits=waits))
+        return writers
+
+    def _holders(self, tree: TreeKey, held: Mapping[str, Sequence[Claim]]) -> list[Agent]:
+        """Return the agents of one row. ``held`` has each agent's claims."""
+        edits = self._checkouts.activity(("", tree[1])).latest(_RECENT_EDITS) if tree[1] else {}
+        return [
+            self._with_claims(self._agent(name, tree), claims, edits.get(name, ())) for name, claims in held.items()
+        ]
 
     def _row_key(self, claim: Claim) -> TreeKey:
         """Return the key of the row in which to show a claim."""
@@ -141,21 +175,17 @@ class Places:
             if item.root in ids and item.kind in (Kind.QUESTION, Kind.ERROR):
                 yield ids[item.root], item.agent
 
-    def _worktree(self, tree: TreeKey, held: dict[str, list[Claim]], names: Mapping[str, str]) -> OverviewRow:
-        """Build one row. ``held`` has each agent's claims, and ``names`` has a short name for each worktree root."""
+    def _worktree(self, tree: TreeKey, agents: Iterable[Agent], names: Mapping[str, str]) -> OverviewRow:
+        """Build one row. ``names`` has a short name for each worktree root."""
         namespace, worktree = tree
         entry = self._state.worktrees.get(worktree)
         details = self._details.of(worktree)
-        edits = self._checkouts.activity(("", worktree)).latest(_RECENT_EDITS) if worktree else {}
         location, root = self._details.locations.get(worktree), self._root(worktree)
         known_branch = self._checkouts.branches.get(worktree, entry.branch) if entry else ""
         branch = details.branch or BranchState(known_branch)
         registered_repository = entry.repository if entry else ""
         repository = location.repository if location else registered_repository
         conflicts = self._conflicts.get(root, [])
-        agents = []
-        for name, claims in held.items():
-            agents.append(self._with_claims(self._agent(name, tree, details), claims, edits.get(name, ())))
         row = OverviewRow(
             worktree=worktree,
             root=to_wire(root),
@@ -167,6 +197,8 @@ class Places:
             losses=details.losses,
             problem=details.problem,
             slow=details.slow,
+            gone=details.gone,
+            unrecorded=details.unrecorded,
             conflicts=[_conflict(one, names) for one in conflicts if one.files and not one.theirs.is_remote],
             other_sides=other_sides.listed(conflicts),
             agents=worktree_rows.agents_by_urgency(agents),
@@ -220,15 +252,9 @@ class Places:
                 return texts.safe(os.path.basename(entry.repository.removesuffix("/.git")))
         return texts.safe(namespace)
 
-    def _agent(self, name: str, tree: TreeKey, details: CheckoutDetails) -> Agent:
-        state = self._details.agents.of(name)
+    def _agent(self, name: str, tree: TreeKey) -> Agent:
+        details, state = self._details.of(tree[1]), self._details.agents.of(name)
         mailbox = self._details.person if name == YOU else name
-        waits, waiting_for_this_agent = [], set()
-        for wait in self._waits:
-            if wait.agent == name:
-                waits.append(Wait(holder=wait.holder, paths=wait.paths, since=wait.since))
-            if wait.holder == name:
-                waiting_for_this_agent.add(wait.agent)
         agent = Agent(
             name=name,
             prompt=state.first_prompt,
@@ -237,8 +263,8 @@ class Places:
             work=_work(details.work.get(name, Summary())),
             # When the agent was last seen, rounded down to the minute.
             seen=int(self._seen.get(tree, {}).get(name, 0.0)) // 60 * 60 or None,
-            waits=waits,
-            wanted=sorted(waiting_for_this_agent),
+            waits=[_wait(wait) for wait in self._waits if wait.agent == name],
+            wanted=sorted({wait.agent for wait in self._waits if wait.holder == name}),
             asks=[Ask(call.id, int(call.at)) for call in details.asking if call.agent == name],
             # A `notice` comes from the hub itself, and is not counted.
             messages=sum(not message.notice for message in self._state.mail.box(mailbox)),
@@ -268,6 +294,10 @@ def _conflict(conflict: Conflict, names: Mapping[str, str]) -> PlaceConflict:
         place, name = _for_display(root), names.get(root) or wording.name(conflict.theirs)
     paths = [wording.path_of(clash) for clash in conflict.certain[:SHOWN_PATHS]]
     return PlaceConflict(place=place, name=name, paths=paths, since=int(conflict.since))
+
+
+def _wait(wait: RunningWait) -> Wait:
+    return Wait(holder=wait.holder, paths=wait.paths, since=wait.since)
 
 
 def _work(summary: Summary) -> Work:

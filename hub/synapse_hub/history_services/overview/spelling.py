@@ -6,12 +6,14 @@ so the real spelling is looked up in the checkout.
 
 import asyncio
 import os
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from msgspec.structs import replace
 
 from synapse_git.protocol.overview import OverviewData, OverviewRow
+from synapse_git.protocol.worktrees import RunningWait
 from synapse_git.repo.spelling import Spelling
+from synapse_hub.history_services.overview.details import Location
 
 _TIMEOUT_S = 2.0
 
@@ -73,6 +75,15 @@ class ViewSpelling:
         if root not in self._by_root:
             self._by_root[root] = Spelling.at(root, os.environ)
         return self._by_root[root]
+
+
+def spelled_waits(waits: Iterable[RunningWait], locations: Mapping[str, Location]) -> list[RunningWait]:
+    """Return ``waits`` with the real spelling of the paths in the worktrees of ``locations``. This blocks."""
+    spelled = []
+    for wait in waits:
+        root = locations[wait.worktree].root if wait.worktree in locations else ""
+        spelled.append(replace(wait, paths=Spelling.at(root, os.environ).all(wait.paths)))
+    return spelled
 
 
 def _restored(row: OverviewRow, spelling: Spelling) -> OverviewRow:

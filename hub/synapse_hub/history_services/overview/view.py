@@ -1,13 +1,13 @@
 """Build the overview: which agent works where and on what, who waits for whom, and what happened today.
 
 Nothing is gathered until a client asks. `Overview.snapshot` answers once, and `Overview.stream` keeps a client up to
-date.
+date. `Overview.for_status` reads only some repositories, and uses no cache.
 """
 
 import asyncio
 import os
 import time
-from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Collection, Iterator, Mapping, Sequence
 from itertools import chain
 
 import msgspec
@@ -27,13 +27,14 @@ from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.history_services.overview import waits
 from synapse_hub.history_services.overview.attention import Attention
 from synapse_hub.history_services.overview.day import MOST_SPANS, DayTimeline
-from synapse_hub.history_services.overview.details import DetailReader, Details, Location
+from synapse_hub.history_services.overview.details import DetailReader, Details, Location, read_now
 from synapse_hub.history_services.overview.places import Places, clock_ahead
-from synapse_hub.history_services.overview.spelling import ViewSpelling
+from synapse_hub.history_services.overview.spelling import ViewSpelling, spelled_waits
 from synapse_hub.service.scratch_worktrees import is_scratch
 from synapse_hub.service.services import Services
 from synapse_hub.service.shown_paths import SHOWN_PATHS
 from synapse_hub.service.team import colleagues_claims
+from synapse_hub.service.worktrees import agents_in
 from synapse_hub.threads import in_own_thread
 
 _DAY_S = 86_400.0
@@ -50,7 +51,7 @@ _KEEPALIVE_S = 15.0
 
 
 class Overview:
-    """Builds what the live view, the page and status lines show. Its times are Unix seconds by the wall clock."""
+    """Builds what `status`, the live view, the page and status lines show. Times are by the wall clock."""
 
     def __init__(self, services: Services) -> None:
         self._services = services
@@ -92,6 +93,21 @@ class Overview:
             return await self._with_real_spelling(
                 OverviewData(needs_you=self._with_worktree_ids(items), worktrees=places)
             )
+
+    async def for_status(self, worktrees: Collection[str], asker: str) -> OverviewData:
+        """Build the rows and items of these worktrees, and of the others that Git lists in their repositories.
+
+        Nothing comes from a cache, so the result has every change that was recorded before the request. The items are
+        worded for the agent ``asker``. Claims and refusals are left out.
+        """
+        state = self._hub.state
+        entries = [state.worktrees[worktree] for worktree in worktrees if worktree in state.worktrees]
+        present = {entry.worktree: agents_in(self._services, entry.worktree) for entry in entries}
+        details = await in_own_thread(read_now, os.environ, self._services.actors(), entries)
+        running = await in_own_thread(spelled_waits, self._waiters.current(), details.locations)
+        items = await self.attention.items_now(details, running, asker)
+        places = Places(self._hub, (), self._checkouts, self._day, details, items, running)
+        return OverviewData(needs_you=self._with_worktree_ids(items), worktrees=places.without_claims(present))
 
     async def _with_real_spelling(self, view: OverviewData) -> OverviewData:
         """Restore the case of paths that the hub has stored in lower case."""
