@@ -23,6 +23,20 @@ class Need(StrEnum):
     NOTHING = ""
 
 
+class OnRemote(StrEnum):
+    """A branch's state on the remote, as of the last fetch.
+
+    It is `UNKNOWN` for a long-lived branch such as main, and if the branch's base has no remote-tracking ref. Unless it
+    is `MERGED`, it is also `UNKNOWN` if the branch is not ahead of its base, as after a merge into the local main.
+    `UNKNOWN` replaces `NOT_PUSHED` if a push would leave no remote-tracking ref, as in a single-branch clone.
+    """
+
+    UNKNOWN = ""
+    NOT_PUSHED = "not pushed"
+    PUSHED = "pushed"
+    MERGED = "merged"
+
+
 class Counts(Struct, frozen=True):
     """The size of a writer's uncommitted changes."""
 

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from synapse_git.base import texts
 from synapse_git.repo import checkout_ids
 from synapse_git.repo.checkout import Checkout, canonical
-from synapse_git.repo.mainlines import Mainlines
 from synapse_git.repo.settings import NAMESPACE, TEAM_STAY
+lazy from synapse_git.repo.mainlines import Mainlines
 
 
 def names(here: Checkout, lines: Mainlines) -> list[str]:

@@ -16,10 +16,11 @@ from synapse_git.history.storage import location
 from synapse_git.landing.model import results as landing_results
 from synapse_git.repo import checkout, guard_settings, orphaned_worktrees, team_remotes, withheld_drivers
 from synapse_git.repo.checkout import Checkout
-from synapse_git.views import backlog, marks
+from synapse_git.views import marks
 from synapse_git.views.reader import Reader
 lazy from synapse_git.history.storage import damage, upkeep
 lazy from synapse_git.history.storage.store import FileSet, HistoryError, Store
+lazy from synapse_git.views import backlog
 lazy from synapse_hooks.agents import install
 
 _MAX_LOSSES = 5
@@ -55,7 +56,7 @@ def find(context: Context, here: Checkout | None) -> Warnings:
         if withheld := withheld_drivers.warning(here.outer.root, env):
             warnings.other.append(withheld)
         _add_untrusted_hooks(warnings, here, context.env)
-        _add_history(warnings, here, env, Reader.of(context))
+        _add_history(warnings, context, here)
         _add_landings(warnings, here, seen)
     # Warn of stored files that a newer release has written in a format that this release cannot read.
     for storage_module in (agent_tasks, pending_calls, running_calls, unchecked_calls):
@@ -104,14 +105,15 @@ def _add_untrusted_hooks(warnings: Warnings, here: Checkout, env: Mapping[str, s
             )
 
 
-def _add_history(warnings: Warnings, here: Checkout, env: Mapping[str, str], reader: Reader) -> None:
+def _add_history(warnings: Warnings, context: Context, here: Checkout) -> None:
     """Warn of recent losses, a damaged edit history, pruned worktrees, and files that are too large to back up."""
-    folder = location.folder(env, here.outer.common_dir)
+    folder, reader = location.folder(context.hub, here.outer.common_dir), Reader.of(context)
     if not location.exists(folder):
         return
     try:
         with closing(Store(folder)) as store:
-            lost = backlog.unseen_losses(env, store)
+            # The text has the losses only among its items.
+            lost = backlog.unseen_losses(context.hub, store) if context.json else []
             worktrees = store.worktrees()
             # "Pending" files are those whose current content has no copy in the history.
             pending = [store.files(one.id, FileSet.PENDING_NOT_IGNORED) for one in store.worktrees_with_files()]

@@ -10,8 +10,9 @@ from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base import texts
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.versioned_files import Format
-from synapse_git.landing.model import branches, state
+from synapse_git.landing.model import state
 from synapse_git.repo.checkout import Checkout
+lazy from synapse_git.landing.model import branches
 lazy from synapse_git.landing.model.outcome import LandResult, Status
 
 _FORMAT = Format(version=1, max_bytes=4 << 20)
