@@ -53,7 +53,7 @@ def read(context: Context, shown: Sequence[Listed], here: Checkout | None) -> Hu
         own = [listed for listed in present if listed.repository == repository]
         has_history[repository] = uncommitted.update_history(context, repository, own)
     # This also makes the hub compare the worktrees again, so that its overview has no resolved conflicts.
-    conflicts = predicted_conflicts.of_repositories(context, repositories)
+    conflicts = predicted_conflicts.of_repositories(context, repositories - {""})
     view = _ask_hub(context, [listed.worktree for listed in present])
 
     rows, items = [_of_gone(listed) for listed in shown if listed.gone], []
