@@ -6,7 +6,7 @@ repository, the command reads the branches itself.
 
 import os
 import time
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -58,7 +58,7 @@ def read(context: Context, shown: Sequence[Listed], here: Checkout | None) -> Hu
 
     rows, items = [_of_gone(listed) for listed in shown if listed.gone], []
     for repository in sorted(repositories):
-        own_rows, own_items = _of_repository(context, view, repository, {listed.worktree for listed in present})
+        own_rows, own_items = _of_repository(context, view, repository, present)
         if repository not in conflicts and any(row.head for row in own_rows):
             command = f"synapse-git -C {texts.shell(os_paths.from_wire(own_rows[0].root))} conflicts"
             output.message(f"note: the hub has not checked for conflicts yet. Run: {command}")
@@ -81,13 +81,13 @@ def _ask_hub(context: Context, worktrees: Sequence[str]) -> OverviewData:
 
 
 def _of_repository(
-    context: Context, view: OverviewData, repository: str, registered: Collection[str]
+    context: Context, view: OverviewData, repository: str, present: Sequence[Listed]
 ) -> tuple[list[OverviewRow], list[ListedItem]]:
     """Return one repository's part of ``view``. Add its branches and their items if the hub has not read them."""
-    rows = {}
+    rows, ids = {}, {os_paths.from_wire(listed.root): listed.worktree for listed in present}
     for row in view.worktrees:
         # An id that begins with `dir:` stands for a worktree that only Git lists.
-        if row.repository == repository and (row.worktree in registered or row.worktree.startswith("dir:")):
+        if row.repository == repository and (row.worktree in ids.values() or row.worktree.startswith("dir:")):
             rows[os_paths.from_wire(row.root)] = row
     items = {item.id: item for item in view.needs_you if item.repository == repository}
     if repository and not (rows and layout.has_guard(repository)):
@@ -98,17 +98,17 @@ def _of_repository(
         found = needs_you.find(context.hub, dict.fromkeys(states, repository), stored, {}, reader, ())
         items |= {item.key: item.listed("") for item in found}
         for root, state in states.items():
-            row = rows.get(root) or _of_unknown(root, repository)
+            row = rows.get(root) or _empty_row(ids.get(root, ""), root, repository)
             row = structs.replace(row, agents=[needs_you.with_needs(agent, found, root) for agent in row.agents])
             has_losses = any(item.kind is Kind.LOSS and item.root == root for item in found)
             rows[root] = worktree_rows.with_branch(row, state, conflicts=(), losses=has_losses)
     return [*rows.values()], [*items.values()]
 
 
-def _of_unknown(root: str, repository: str) -> OverviewRow:
+def _empty_row(worktree: str, root: str, repository: str) -> OverviewRow:
     is_gone = not os.path.lexists(f"{root}/.git")
     return OverviewRow(
-        worktree="", root=os_paths.to_wire(root), name="", repository=repository, gone=is_gone, unrecorded=True
+        worktree=worktree, root=os_paths.to_wire(root), name="", repository=repository, gone=is_gone, unrecorded=True
     )
 
 
