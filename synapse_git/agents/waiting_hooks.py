@@ -71,7 +71,7 @@ def wake(unread: Unread) -> bool:
 
 def has_woken(unread: Unread) -> bool:
     """Return true if a comment has woken the agent, and no hook of the agent's new turn has arrived yet."""
-    return _WOKEN in _file_names(unread)
+    return _WOKEN in files.names_in(unread.folder)
 
 
 def end(unread: Unread) -> str:
@@ -79,7 +79,7 @@ def end(unread: Unread) -> str:
 
     Return the comment that woke the agent, or '' if no comment did.
     """
-    names = _file_names(unread)
+    names = files.names_in(unread.folder)
     if not any(name == _WOKEN or name.startswith(_PIPE) for name in names):
         return ""
     with unread.locked():
@@ -112,14 +112,8 @@ def _dismiss(unread: Unread) -> None:
     files.remove(f"{unread.folder}/{_WOKEN}")
 
 
-def _file_names(unread: Unread) -> list[str]:
-    with suppress(FileNotFoundError):
-        return os.listdir(unread.folder)
-    return []
-
-
 def _pipes(unread: Unread) -> list[str]:
-    return [f"{unread.folder}/{name}" for name in _file_names(unread) if name.startswith(_PIPE)]
+    return [f"{unread.folder}/{name}" for name in files.names_in(unread.folder) if name.startswith(_PIPE)]
 
 
 def _send(pipe: str, text: str, *, until: float = 0.0) -> bool:

@@ -13,6 +13,7 @@ lazy import tomllib
 
 from synapse_git.agents.agent_program import AgentProgram, Entry
 from synapse_git.base import nested_values
+from synapse_git.base.files import read_or_empty
 from synapse_hooks.agents import json_hooks
 from synapse_hooks.agents.json_hooks import JsonHooks
 
@@ -126,11 +127,7 @@ class _SettingsFiles:
 
 
 def _text(file: str) -> str:
-    try:
-        with open(file, encoding="utf-8", errors="replace") as opened:
-            return opened.read()
-    except OSError:
-        return ""
+    return read_or_empty(file).decode("utf-8", "replace")
 
 
 def _unsupported_syntax(program: AgentProgram, text: str) -> list[str]:

@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 
-from synapse_git.base import repo_paths
+from synapse_git.base import files, repo_paths
 from synapse_git.isolation.environment.ignored_files import Environment, is_within
 from synapse_git.isolation.files import mirror
 
@@ -36,11 +36,8 @@ def link_local_packages(original: str, root: str, environment: Environment) -> N
 def _local_packages(root: str, modules: str) -> Iterator[tuple[str, str]]:
     """Yield, for each local package, the relative path of its sources and the full path at which it is installed."""
     store = f"{modules}/.pnpm"
-    try:
-        lock = os.fsdecode(mirror.read(f"{root}/{store}/lock.yaml"))
-    except OSError:
-        return
-    folders = [folder for folder in os.listdir(f"{root}/{store}") if "file+" in folder]
+    lock = os.fsdecode(files.read_or_empty(f"{root}/{store}/lock.yaml"))
+    folders = [folder for folder in files.names_in(f"{root}/{store}") if "file+" in folder]
     for _, directory in _LOCAL_DIRECTORY.findall(lock):
         sources = os.path.normpath(os.path.join(os.path.dirname(modules), directory))
         if _stays_inside(root, sources) and (name := _package_name(f"{root}/{sources}")):

@@ -133,7 +133,4 @@ def _entries(directory: str) -> list[os.DirEntry[str]]:
 
 
 def _text(path: str) -> str:
-    try:
-        return os.fsdecode(mirror.read(path))
-    except OSError:
-        return ""
+    return os.fsdecode(files.read_or_empty(path))

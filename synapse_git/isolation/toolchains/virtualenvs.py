@@ -102,10 +102,8 @@ def make(
 
 def _own_spellings(real: str) -> list[str]:
     """Return the spellings of the virtualenv's path in its activate script. ``uv venv ../venv`` leaves ``..`` there."""
-    with suppress(OSError):
-        named = _ACTIVATED_PATH.findall(os.fsdecode(mirror.read(f"{real}/bin/activate")))
-        return [path for path in named if os.path.realpath(path) == real]
-    return []
+    named = _ACTIVATED_PATH.findall(os.fsdecode(files.read_or_empty(f"{real}/bin/activate")))
+    return [path for path in named if os.path.realpath(path) == real]
 
 
 def _is_managed_by_uv(virtualenv: str) -> bool:
