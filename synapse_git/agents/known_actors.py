@@ -217,9 +217,7 @@ class KnownActors:
 
         If the file is missing, every chosen name counts as open, which keeps its uncommitted lines protected.
         """
-        stored = None
-        with suppress(NewerFile):
-            stored = _CHOSEN_FORMAT.read(self._chosen_file).get("is_open")
+        stored = _CHOSEN_FORMAT.read_or_empty(self._chosen_file).get("is_open")
         return stored if isinstance(stored, dict) else {}
 
     @property

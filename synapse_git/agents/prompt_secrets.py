@@ -53,9 +53,7 @@ def copied(env: Mapping[str, str], text: str, secrets: Collection[str]) -> list[
 
 def _read(env: Mapping[str, str]) -> tuple[str, list[str]]:
     """Return the key and the hashes, oldest first. If there is no usable file, the key is a new one."""
-    document = {}
-    with suppress(NewerFile):
-        document = agent_tasks.FORMAT.read(f"{agent_tasks.folder(env)}/{_FILE}")
+    document = agent_tasks.FORMAT.read_or_empty(f"{agent_tasks.folder(env)}/{_FILE}")
     return str(document.get("key") or os.urandom(16).hex()), str(document.get("hashes", "")).split()
 
 

@@ -24,10 +24,9 @@ def record(env: Mapping[str, str], program: str, trigger: str) -> None:
 
 def recent(env: Mapping[str, str]) -> tuple[str, str] | None:
     """Return the agent program's name and the trigger, if one was recorded during the last 24 hours."""
-    with suppress(NewerFile):
-        match FORMAT.read(_path(env)):
-            case {"program": str(program), "trigger": str(trigger), "at": float(at)} if at > time.time() - _SHOWN_S:
-                return program, trigger
+    match FORMAT.read_or_empty(_path(env)):
+        case {"program": str(program), "trigger": str(trigger), "at": float(at)} if at > time.time() - _SHOWN_S:
+            return program, trigger
     return None
 
 

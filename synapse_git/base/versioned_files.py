@@ -43,6 +43,12 @@ class Format(NamedTuple):
             )
         return document
 
+    def read_or_empty(self, path: str) -> dict[str, Any]:
+        """Return the fields like `read`, but none if a newer release has written the file."""
+        with suppress(NewerFile):
+            return self.read(path)
+        return {}
+
     def encode(self, fields: Mapping[str, Any]) -> bytes:
         return json.dumps({"format": self.version, **fields}).encode()
 

@@ -52,9 +52,7 @@ def _path(root: str) -> str:
 
 
 def _read(root: str) -> dict[str, Any]:
-    with suppress(NewerFile):
-        return _FORMAT.read(_path(root))
-    return {}
+    return _FORMAT.read_or_empty(_path(root))
 
 
 def _update(root: str, fields: dict[str, Any]) -> None:
