@@ -9,6 +9,7 @@ import sys
 from contextlib import suppress
 from functools import cache
 lazy import ctypes
+lazy import shutil
 
 from synapse_git.base import files
 
@@ -44,8 +45,7 @@ def clone(source: str, target: str) -> None:
             with suppress(OSError):
                 fcntl.ioctl(new, _FICLONE, old.fileno())
                 return
-        while chunk := old.read(_CHUNK_BYTES):
-            new.write(chunk)
+        shutil.copyfileobj(old, new, _CHUNK_BYTES)
 
 
 def _clone_on_macos(source: str, target: str) -> bool:

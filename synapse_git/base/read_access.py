@@ -15,7 +15,7 @@ from contextlib import suppress
 from functools import cached_property
 from typing import NamedTuple
 
-from synapse_git.base import files, hub_process, repo_paths, texts
+from synapse_git.base import files, hub_process, os_paths, repo_paths, texts
 from synapse_git.base.errors import CheckoutError
 
 _MAX_FDINFO_BYTES = 4096
@@ -56,7 +56,7 @@ class ReadAccess:
 
         ``path`` is relative to ``root``, and ``root`` must contain no symbolic links.
         """
-        full = os.path.join(root, os.fsdecode(repo_paths.to_bytes(path)))
+        full = os_paths.full(root, path)
         try:
             _open_nearest(full)
             # Outside a sandbox, a mount in a worktree is the user's own, and the hub sees it too.

@@ -69,10 +69,8 @@ class OpenHistories(ExitStack):
                 _warn_of_unimported_copies(common_dir)
         archive, recording = self._open[root]
         # The path may have been in a nested worktree that has been deleted. Choose the innermost recorded worktree.
-        enclosing_roots = (
-            worktree.root for worktree in archive.store.worktrees() if repo_paths.covers(worktree.root, full)
-        )
-        root = max(enclosing_roots, key=len, default=root)
+        known_roots = [worktree.root for worktree in archive.store.worktrees()]
+        root = repo_paths.innermost(known_roots, full) or root
         return Opened(archive, root, _relative(full, root), recording)
 
     def record_changes(self) -> None:

@@ -1,8 +1,8 @@
 """Load the turns and the patch that the live view shows, in threads, so that keys never wait for them."""
 
-import contextvars
 import threading
 from collections.abc import Callable, Hashable
+from contextvars import copy_context
 from typing import NamedTuple
 
 from synapse_git.base import texts
@@ -41,8 +41,9 @@ class Loader[T]:
             cached_stamp, loaded = self._kept.get(key, (None, Loaded[T]()))
             if cached_stamp != stamp and key not in self._running and len(self._running) < _MAX_RUNNING:
                 self._running.add(key)
-                run = contextvars.copy_context().run
-                threading.Thread(target=run, args=(self._load, key, stamp, load), daemon=True).start()
+                threading.Thread(
+                    target=self._load, args=(key, stamp, load), daemon=True, context=copy_context()
+                ).start()
         return loaded
 
     def _load(self, key: Hashable, stamp: object, load: Callable[[], T]) -> None:

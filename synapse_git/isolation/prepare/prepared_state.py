@@ -8,6 +8,7 @@ import os
 from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any
+lazy import hashlib
 
 from synapse_git.base import digests, files, layout
 from synapse_git.base.versioned_files import Format, NewerFile
@@ -16,7 +17,6 @@ from synapse_git.repo import checkout_ids
 NAME = "prepared.json"
 
 _FORMAT = Format(version=1, max_bytes=16 << 20)
-_CHUNK_BYTES = 1 << 20
 
 
 def has_run(root: str, command: str) -> bool:
@@ -71,11 +71,8 @@ def _digest_of_text(text: str) -> str:
 
 def _digest_of_file(full: str) -> str:
     """Return the file's SHA-256 digest, or '' if the file cannot be read."""
-    digest = digests.stream("sha256")
     try:
         with files.open_file(full) as file:
-            while chunk := file.read(_CHUNK_BYTES):
-                digest.update(chunk)
+            return hashlib.file_digest(file, "sha256").hexdigest()
     except OSError:
         return ""
-    return digest.hexdigest()
