@@ -79,10 +79,7 @@ def _check_hooks(status: Status, directory: str, env: Mapping[str, str]) -> Iter
         yield Diagnosis(None if _awaits_first_use(status, env) else False, what)
     else:
         what = f"the hooks of {name} have to be installed again: {status['file']}: {status['detail']}"
-        if status["plugin"]:
-            yield Diagnosis(False, what, "synapse-git agents plugin-path", partial(plugin_path, env))
-        else:
-            yield Diagnosis(False, what, _install_command(status), _installer(status, directory, env))
+        yield Diagnosis(False, what, *_reinstallation(status, directory, env))
 
 
 def _check_newer_events(status: Status, directory: str, env: Mapping[str, str]) -> Iterator[Diagnosis]:
@@ -91,13 +88,8 @@ def _check_newer_events(status: Status, directory: str, env: Mapping[str, str]) 
     Report each such hook that is missing, or that the installed version of the agent does not know.
     """
     name = status["name"]
-    repair: Callable[[], object]
-    if status["plugin"]:
-        hooks = Configuration(name, plugin_hooks(env), env)
-        command, repair = "synapse-git agents plugin-path", partial(plugin_path, env)
-    else:
-        hooks = Configuration(name, status["file"], env)
-        command, repair = _install_command(status), _installer(status, directory, env)
+    hooks = Configuration(name, plugin_hooks(env) if status["plugin"] else status["file"], env)
+    command, repair = _reinstallation(status, directory, env)
     for event, newer in PROGRAMS[name].newer_events.items():
         is_missing = event in hooks.missing_newer_events()
         is_too_old = event in newer_events.unknown_to(PROGRAMS[name], env)
@@ -136,6 +128,13 @@ def _without_hooks(name: str, statuses: Sequence[Status], directory: str, env: M
         what = f"{title(name)}: no hooks, so only its commits are checked"
         return Diagnosis(None, what, f"synapse-git agents install {name}", gap=f"{title(name)} would not be stopped")
     return None
+
+
+def _reinstallation(status: Status, directory: str, env: Mapping[str, str]) -> tuple[str, Callable[[], object]]:
+    """Return the command that installs these hooks again, and a function that does the same."""
+    if status["plugin"]:
+        return "synapse-git agents plugin-path", partial(plugin_path, env)
+    return _install_command(status), _installer(status, directory, env)
 
 
 def _install_command(status: Status) -> str:

@@ -3,7 +3,7 @@
 import json
 import os
 import sys
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any, TextIO
 lazy from urllib.parse import unquote
@@ -52,6 +52,12 @@ def message(text: str) -> None:
     if sys.stderr is not None:
         with suppress(OSError):
             sys.stderr.write(text + "\n")
+
+
+def notes(lines: Iterable[str]) -> None:
+    """Print each line as a note on standard error."""
+    for line in lines:
+        message(f"note: {line}")
 
 
 def flush() -> None:

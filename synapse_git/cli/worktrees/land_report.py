@@ -34,8 +34,7 @@ def closing_lines(
     """Print the notes and the summary that follow the branches' outcomes."""
     if not outcomes:
         output.result(f"nothing to land: no worktree has commits that {repo_paths.show(main)} lacks")
-    for note in notes:
-        output.message(f"note: {note}")
+    output.notes(notes)
     if outcomes and with_summary:
         output.result(_summary(outcomes, main, by_pr=by_pr))
 

@@ -93,8 +93,7 @@ def new(context: Context, branch: str, words: tuple[str, ...], start: str | None
         output.structure({"branch": branch, "worktree": repo_paths.to_wire(root), "commit": commit, "notes": notes})
     else:
         output.message(f"{texts.safe(branch)} is at {commit[:10]}, in {repo_paths.show(root)}")
-    for note in start_notes if context.json else notes:
-        output.message(f"note: {note}")
+    output.notes(start_notes if context.json else notes)
     if words:
         _exec_command(words, root, env)
     elif not context.json:

@@ -78,8 +78,7 @@ def tidy(context: Context, dry_run: bool, with_branches: bool) -> None:
     if not verdicts:
         noun = "branch" if with_branches else "worktree"
         output.result(f"nothing to tidy: no {noun}'s work is merged into {repo_paths.show(candidates.into)}")
-    for note in notes:
-        output.message(f"note: {note}")
+    output.notes(notes)
 
 
 def _say_waiting(common_dir: str) -> None:
