@@ -89,9 +89,7 @@ class _SettingsFiles:
     def __init__(self, program: AgentProgram, root: str, env: Mapping[str, str]) -> None:
         self._program = program
         self.user_files = [f"{program.directory(env)}/{file}" for file in program.settings]
-        self.managed_files: list[str] = []
-        for pattern in program.managed_settings:
-            self.managed_files += sorted(glob.glob(pattern))
+        self.managed_files = [*sorted(glob.glob(pattern)) for pattern in program.managed_settings]
         project_files = [f"{root}/{file}" for file in program.project_settings] if root else []
         self.all_files = [*self.user_files, *project_files, *self.managed_files]
 

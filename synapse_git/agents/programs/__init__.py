@@ -76,9 +76,6 @@ def shell_variables() -> list[str]:
 
     They are in the same order as in the installed hooks.
     """
-    markers: list[str] = []
-    sessions: list[str] = []
-    for program in PROGRAMS.values():
-        markers += program.marker_variables
-        sessions += program.session_variables
+    markers = [*program.marker_variables for program in PROGRAMS.values()]
+    sessions = [*program.session_variables for program in PROGRAMS.values()]
     return sorted(markers) + sessions

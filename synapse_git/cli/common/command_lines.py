@@ -36,7 +36,4 @@ class CommandLine(NamedTuple):
 
 def repeated(option: str, values: Sequence[object]) -> list[str]:
     """Put ``option`` before each value, as in ``--of ana --of ben``."""
-    words = []
-    for value in values:
-        words += [option, str(value)]
-    return words
+    return [*(option, str(value)) for value in values]

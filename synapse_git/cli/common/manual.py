@@ -86,11 +86,8 @@ def _linked_page(page: str, link: str) -> str:
 
 def _pages_matching(patterns: Sequence[str]) -> list[str]:
     top = directory()
-    names = []
-    for pattern in patterns:
-        for file in sorted(top.glob(f"{pattern}.md")):
-            names.append(file.relative_to(top).as_posix().removesuffix(".md"))
-    return names
+    files = [*sorted(top.glob(f"{pattern}.md")) for pattern in patterns]
+    return [file.relative_to(top).as_posix().removesuffix(".md") for file in files]
 
 
 @cache

@@ -121,10 +121,7 @@ def list_lost(context: Context) -> None:
         recorded, uncopied = _coverage(opened)
     gaps = periods.gaps(recorded, ongoing=opened.recording)
     caveats = [*_caveats(recorded, gaps, uncopied), *hidden_note(opened.root, uncopied)]
-    lines: list[str] = []
-    for section in sections:
-        if section.documents:
-            lines += section.lines
+    lines = [*section.lines for section in sections if section.documents]
     hint = "To list a file's saved versions: synapse-git recover --list PATH"
     if lines:
         lines += caveats

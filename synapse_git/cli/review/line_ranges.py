@@ -59,9 +59,8 @@ def parse_for_turns(
     worktree, unless the turns changed the named files only in other worktrees. In that case it is the worktree with the
     latest such change.
     """
-    entries = []
-    for agent in {turn.agent for turn in recorded}:
-        entries += turn_review.entries_of(work.store, agent, recorded[0].start, math.inf)
+    agents = {turn.agent for turn in recorded}
+    entries = [*turn_review.entries_of(work.store, agent, recorded[0].start, math.inf) for agent in agents]
     entries.sort(key=lambda stored: stored.id)
     changed = sorted({stored.path for stored in entries})
     # Try each operand both as a literal path and without its line numbers.

@@ -224,7 +224,7 @@ def _rows(work: Work, summaries: Sequence[TurnSummary], agent: str | None) -> li
     for summary in summaries:
         turn = summary.turn
         name = agent or turn.agent
-        commits, actions = [], []
+        commits = []
         for commit, maker in commit_makers.items():
             # `originals` are the commits that a commit has copied. It includes the commit itself, unless that was only
             # rebased.
@@ -232,9 +232,7 @@ def _rows(work: Work, summaries: Sequence[TurnSummary], agent: str | None) -> li
             # `is_called` accepts a subagent of `name` too.
             if turn.start <= maker.at < turn.end and is_called(maker.agent, name) and not is_only_rebased:
                 commits.append(commit)
-        for event in activities:
-            if turn.start <= event.at < turn.end and is_called(event.actor, name):
-                actions.append(event)
+        actions = [event for event in activities if turn.start <= event.at < turn.end and is_called(event.actor, name)]
         is_new_session = (turn.agent, turn.number) in restarts
         is_unrecorded = unrecorded_calls.has_failed(work.store, turn)
         rows.append(_TurnRow(summary, undone.extent(summary), is_new_session, commits, actions, is_unrecorded))

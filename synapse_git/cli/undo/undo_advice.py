@@ -33,9 +33,7 @@ def words_of(request: UndoRequest) -> list[str]:
     words += repeated("--turn", [request.turn] if request.turn else request.turns)
     if request.since:
         words += ["--since", str(request.since)]
-    for name in _SWITCHES:
-        if getattr(request, name):
-            words.append(f"--{name.replace('_', '-')}")
+    words += [f"--{name.replace('_', '-')}" for name in _SWITCHES if getattr(request, name)]
     if request.lists_changes:
         words.append("--patch")
     return words

@@ -240,8 +240,7 @@ def _show_alone(alone: UndoOption) -> None:
     """Print the patch of a forced undo, which is offered if only changes on adjacent lines are in the way."""
     patch = alone.plan.preview.patch if alone.plan.preview else b""
     lines = ["The changes may just be neighbours. To undo only this turn, this patch would be applied:"]
-    for line in patch.decode(errors="replace").splitlines():
-        lines.append(f"  {texts.safe_indented(line.expandtabs(4))}")
+    lines += [f"  {texts.safe_indented(line.expandtabs(4))}" for line in patch.decode(errors="replace").splitlines()]
     output.message("\n".join(lines))
     _mention_guesses(alone.request, alone.plan)
 
