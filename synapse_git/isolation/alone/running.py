@@ -4,12 +4,22 @@ import os
 import signal
 import subprocess
 from contextlib import suppress
-from types import FrameType
 
-from synapse_git.base.interruptions import exit_status, handled_by
+from synapse_git.base.interruptions import Forwarder, exit_status, handled_by
 from synapse_git.isolation.alone.launch import Launch
 
 _STANDARD_ERROR = 2
+
+
+class _TerminalForwarder(Forwarder):
+    """A `Forwarder` for a command that shares this process's terminal."""
+
+    def __call__(self, number: int, frame: object) -> None:
+        # In the foreground, the terminal sends Ctrl-C to the command too. A second SIGINT would cut its clean-up short.
+        if number == signal.SIGINT and _is_in_foreground():
+            self.caught.append(number)
+        else:
+            super().__call__(number, frame)
 
 
 def run(launch: Launch, *, quiet: bool) -> int:
@@ -22,27 +32,13 @@ def run(launch: Launch, *, quiet: bool) -> int:
     Raises:
         OSError: if the command cannot be started.
     """
-    children: list[subprocess.Popen[bytes]] = []
-    signals_before_start: list[int] = []
-    caught: list[int] = []
-
-    def forward(number: int, _: FrameType | None) -> None:
-        caught.append(number)
-        if not children:
-            signals_before_start.append(number)
-        # In the foreground, the terminal sends Ctrl-C to the command too. A second SIGINT would cut its clean-up short.
-        elif number != signal.SIGINT or not _is_in_foreground():
-            children[0].send_signal(number)
-
+    signals = _TerminalForwarder()
     stdout = _STANDARD_ERROR if quiet else None
     with (
-        handled_by(forward),
+        handled_by(signals),
         subprocess.Popen(launch.words, cwd=launch.directory, env=launch.env, stdout=stdout, close_fds=False) as child,
     ):
-        children.append(child)
-        for number in signals_before_start:
-            child.send_signal(number)
-        return exit_status(child.wait(), caught)
+        return exit_status(signals.wait_for(child), signals.caught)
 
 
 def _is_in_foreground() -> bool:
