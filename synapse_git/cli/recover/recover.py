@@ -25,6 +25,7 @@ from synapse_git.cli.recover.recover_listing import list_lost, list_versions, ve
 from synapse_git.history.recovery.loss_ids import LossId
 from synapse_git.history.recovery.recover import Archive, Progress, Recovered, RecoverMode, RecoverResult, UndoneAgain
 from synapse_git.history.storage import activity, upkeep
+lazy from synapse_git.cli.common.work_access import typed_path
 
 _TIME_FORMATS = (
     *("%H:%M", "%H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d"),
@@ -250,7 +251,7 @@ def _reverse_undo(places: Sequence[Opened], undo: str, progress: Progress, mode:
     try:
         return _archive(places[0]).reverse_undo(root, paths, undo, progress, mode)
     except UndoneAgain as error:
-        reverse_later_undo = f"synapse-git recover {recover_report.typed_path(root)} --undo {texts.shell(error.undo)}"
+        reverse_later_undo = f"synapse-git recover {typed_path(root)} --undo {texts.shell(error.undo)}"
         raise CheckoutError(
             f"{error}. To replace the files anyway, add --force.\n"
             f"The later undo may span more files, which come back with it. Reverse that one first: {reverse_later_undo}"
@@ -289,7 +290,7 @@ def _forget(context: Context, paths: Sequence[str]) -> None:
             count += forgotten.files
             # `twins` are other paths whose saved copies have the same content.
             duplicates = {path for path in (*duplicates, *forgotten.twins) if not repo_paths.covers(opened.path, path)}
-    lines = [f"The copies of {count} file{'s' * (count != 1)} are erased." if count else "No saved copies found."]
+    lines = [f"The copies of {texts.count(count, 'file')} are erased." if count else "No saved copies found."]
     if duplicates:
         lines.append(f"The same content is still kept as {path_lists.few(sorted(duplicates))}.")
     lines.append(

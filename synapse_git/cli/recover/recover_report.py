@@ -16,6 +16,7 @@ from synapse_git.cli.recover.recover_listing import document_of, fate_and_place,
 from synapse_git.history.recovery.moments import moment
 from synapse_git.history.recovery.recover import Failure, Recovered
 from synapse_git.history.storage.versions import Version
+lazy from synapse_git.cli.common.work_access import typed_path
 
 _SHOWN = 30
 _MAX_TYPED_PATHS = 10
@@ -185,11 +186,3 @@ def _restore_hint(place: Opened, deleted: Sequence[str]) -> str:
     if len(deleted) == 1:
         return f"1 committed file is still deleted. Git has it: {line}"
     return f"{len(deleted)} committed files are still deleted. Git has them: {line}"
-
-
-def typed_path(full: str) -> str:
-    """Quote a path for the user's shell. It is relative to the current directory, unless that has been deleted."""
-    try:
-        return texts.shell_path(os.path.relpath(full, os.path.realpath(os.getcwd())))
-    except FileNotFoundError:
-        return texts.shell_path(full)

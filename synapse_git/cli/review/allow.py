@@ -53,8 +53,7 @@ def allow(context: Context, which: str | None, only_list: bool, yes: bool) -> in
     format_errors = pending_calls.refusals(env)
     if format_errors and not chosen:
         raise CheckoutError("\n".join(format_errors))
-    for format_error in format_errors:
-        output.message(f"note: {format_error}")
+    output.notes(format_errors)
     if only_list:
         context.answer(_document(None, chosen), _describe_calls(chosen) or "no call is waiting for approval")
         return 0

@@ -11,7 +11,7 @@ from typing import Any
 
 import click
 
-from synapse_git.base import repo_paths
+from synapse_git.base import repo_paths, texts
 from synapse_git.changes.uncommitted import patches
 from synapse_git.changes.uncommitted.checkout_work import Counts, FileWork, Work, matches, names_of, written_by
 from synapse_git.cli.common import output, pager, turn_access, turn_names, work_access
@@ -199,7 +199,7 @@ def _render_diff(
 
 def summary(counts: Counts) -> str:
     """Format the size of a change: ``2 files, +5 -1``."""
-    return f"{counts.files} file{'s' * (counts.files != 1)}, +{counts.added} -{counts.removed}"
+    return f"{texts.count(counts.files, 'file')}, +{counts.added} -{counts.removed}"
 
 
 def _document(work: Work, files: Sequence[FileWork], name: str, *, stat: bool) -> dict[str, Any]:
