@@ -92,8 +92,7 @@ def _claimed_paths(context: Context, paths: Sequence[str]) -> list[str]:
     """Return the ``paths`` that the caller has claimed."""
     scope = set[str]()
     with suppress(HubUnreachable):
-        for claim in claims_here(context):
-            scope.update(paths_of(claim))
+        scope = {*paths_of(claim) for claim in claims_here(context)}
     return [path for path in paths if scope.intersection(repo_paths.upwards(context.checkout.spell(path)))]
 
 

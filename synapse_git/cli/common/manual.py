@@ -58,8 +58,7 @@ def chapters() -> dict[str, list[str]]:
 @cache
 def user_pages() -> tuple[str, ...]:
     """List the users' pages in reading order. Empty if the manual is not installed."""
-    names = [*chapter for chapter in chapters().values()]
-    return tuple(names)
+    return tuple(*chapter for chapter in chapters().values())
 
 
 @cache

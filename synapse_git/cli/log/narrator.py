@@ -152,11 +152,8 @@ class Narrator:
             new_line = tracked.line = LogLine(at, "")
             tracked.listed_paths = []
         tracked.listed_paths += new_paths
-        purpose = (
-            f' for a command: "{texts.safe(claim["note"])}"'
-            if ClaimKind.of(claim["task_id"]) is ClaimKind.COMMAND
-            else ""
-        )
+        is_for_command = ClaimKind.of(claim["task_id"]) is ClaimKind.COMMAND
+        purpose = f' for a command: "{texts.safe(claim["note"])}"' if is_for_command else ""
         files = lines.files(tracked.listed_paths, claim["worktree"])
         tracked.line.text = f"{self._reader.name(claim['owner'])} claimed {files}{purpose}"
         return new_line

@@ -180,10 +180,8 @@ class Preparation:
     def _notes_on(self, layer: _Layer) -> Iterator[str]:
         original, root, prefix, environment = layer
         venv_paths = poetry.outside_virtualenvs(original, self._env)
-        if any(
-            poetry.passes_over_venv(os.path.join(root, os.path.dirname(venv_path)), self._env)
-            for venv_path in venv_paths
-        ):
+        projects = [os.path.join(root, os.path.dirname(venv_path)) for venv_path in venv_paths]
+        if any(poetry.passes_over_venv(project, self._env) for project in projects):
             yield "Poetry is set to ignore the worktree's .venv. Run there: export POETRY_VIRTUALENVS_IN_PROJECT=true"
         copied = {*self.copied}
         copied_here = [path for path in environment.carried if prefix + path in copied]

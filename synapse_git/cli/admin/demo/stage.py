@@ -182,9 +182,7 @@ def _show(scene: DemoStep, error: str, printed: str) -> None:
     if scene.prompt:
         click.echo(f'{name} gets your prompt: "{scene.prompt}"')
     click.echo(f"{name} {click.style(_caption(scene), bold=True)}")
-    lines = []
-    for line in (error or printed).splitlines():
-        lines += textwrap.wrap(line, _WIDTH) or [""]
+    lines = [*(textwrap.wrap(line, _WIDTH) or [""]) for line in (error or printed).splitlines()]
     if error:
         lines[0] = click.style(lines[0], fg="red")
     for line in lines:
