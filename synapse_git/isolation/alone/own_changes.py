@@ -11,7 +11,6 @@ from typing import NamedTuple
 
 from synapse_git.changes.commit.committing import Part
 from synapse_git.changes.plumbing import index, line_ends
-from synapse_git.changes.uncommitted.checkout_work import Blob
 from synapse_git.history.lines.writers import Chosen
 from synapse_git.history.recording.checkout.working_tree import git_mode
 from synapse_git.isolation.files import mirror
@@ -91,9 +90,9 @@ def change_of(part: Part, chosen: Chosen) -> OwnChange:
     # between authors has no filter, so only its line endings need to be converted.
     if file.state.stored:
         content = line_ends.candidates(content, on_disk, size=0)[0]
-    return OwnChange(path, _with_mode_of(part.blob, mode) if part.blob.mode != file.mode else mode, content)
+    return OwnChange(path, executable_like(part.blob.mode, mode) if part.blob.mode != file.mode else mode, content)
 
 
-def _with_mode_of(blob: Blob, mode: int) -> int:
-    """Return ``mode`` with the executable bits cleared, or, if ``blob`` is executable, set for all who may read."""
-    return mode | (mode & 0o444) >> 2 if blob.mode & stat.S_IXUSR else mode & ~0o111
+def executable_like(model: int, mode: int) -> int:
+    """Return ``mode`` with the executable bits cleared, or, if ``model`` is executable, set for all who may read."""
+    return mode | (mode & 0o444) >> 2 if model & stat.S_IXUSR else mode & ~0o111

@@ -22,6 +22,7 @@ from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage import replacing
 from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.replacing import NewFile, Replacer
+from synapse_git.isolation.alone import own_changes
 from synapse_git.isolation.hooks import hook_copy
 from synapse_git.isolation.hooks.hook_copy import Fix
 from synapse_git.languages import parsers
@@ -142,7 +143,4 @@ def _with_executable_bit(mode: int, model: int) -> int:
     """
     if mode & stat.S_IXUSR == model & stat.S_IXUSR:
         return mode
-    if model & stat.S_IXUSR:
-        # Let everybody who may read the file execute it.
-        return mode | (mode & 0o444) >> 2
-    return mode & ~0o111
+    return own_changes.executable_like(model, mode)
