@@ -8,7 +8,8 @@ import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from typing import AnyStr, BinaryIO
+from io import BufferedReader
+from typing import AnyStr
 
 Stamp = tuple[int, ...]
 
@@ -55,7 +56,7 @@ def names_in[AnyStr: (bytes, str)](directory: AnyStr) -> list[AnyStr]:
         return []
 
 
-def open_file(full: str) -> BinaryIO:
+def open_file(full: str) -> BufferedReader:
     """Open a file for reading, without following a symbolic link or blocking on a named pipe. Raises: OSError."""
     return open(os.open(full, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC), "rb")
 
