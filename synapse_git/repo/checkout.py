@@ -101,6 +101,15 @@ def linked(git_dir: str) -> str:
     return os.path.dirname(dot_git)
 
 
+def linked_roots(common_dir: str) -> dict[str, str]:
+    """Map the git dir of each linked worktree to its root. Skip a worktree that is being added or removed."""
+    roots = {}
+    for git_dir in all_git_dirs(common_dir)[1:]:
+        with suppress(OSError):
+            roots[git_dir] = linked(git_dir)
+    return roots
+
+
 def is_linked_worktree(root: str) -> bool:
     """Return true if ``root`` is the root of a worktree that `git worktree add` has made. False for ''."""
     if not root or root_around(root) != root:

@@ -16,10 +16,7 @@ def may_be_held(lock: str, common_dir: str, checkout_root: str) -> bool:
     Checking a process's open files would not work: Git closes a lock file while it waits for an editor or a hook.
     """
     made_at = files.written_at(lock)
-    roots = [os.path.dirname(common_dir), checkout_root]
-    for git_dir in checkout.all_git_dirs(common_dir)[1:]:
-        with suppress(OSError):
-            roots.append(checkout.linked(git_dir))
+    roots = [os.path.dirname(common_dir), checkout_root, *checkout.linked_roots(common_dir).values()]
     for process in process_table.entries():
         with suppress(psutil.Error, OSError):
             if process.name() != "git" or process.create_time() > made_at + START_PRECISION_S:

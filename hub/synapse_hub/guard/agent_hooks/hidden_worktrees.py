@@ -9,7 +9,6 @@ its directory.
 import os
 import re
 import threading
-from contextlib import suppress
 from dataclasses import dataclass
 
 from synapse_git.base import files, layout
@@ -137,16 +136,12 @@ def _named_worktrees(event: AgentEvent) -> set[str]:
 
 def _worktrees_of_session(event: AgentEvent) -> set[str]:
     """Return the worktrees that Qwen Code has made for subagents, except those marked as another session's."""
-    found: set[str] = set()
     root = layout.root_around(event.directory)
     if not root:
-        return found
-    for git_dir in checkout.all_git_dirs(layout.common_dir(layout.git_dir_of(root))):
-        with suppress(OSError):
-            worktree = os.path.realpath(checkout.linked(git_dir))
-            if "/.qwen/worktrees/agent-" in worktree and _marked_session(worktree) in ("", event.session):
-                found.add(worktree)
-    return found
+        return set()
+    linked = checkout.linked_roots(layout.common_dir(layout.git_dir_of(root))).values()
+    of_subagents = [path for path in map(os.path.realpath, linked) if "/.qwen/worktrees/agent-" in path]
+    return {path for path in of_subagents if _marked_session(path) in ("", event.session)}
 
 
 def _marked_session(worktree: str) -> str:

@@ -2,7 +2,6 @@
 
 import os
 from collections.abc import Sequence
-from contextlib import suppress
 from itertools import takewhile
 from typing import NamedTuple
 
@@ -50,12 +49,8 @@ class CallSnapshot(NamedTuple):
         return other_processes.left_running(self.processes, os.path.realpath(self.home.root), agent_pid)
 
     def new_worktrees(self) -> list[str]:
-        roots = []
-        for git_dir in checkout.all_git_dirs(self.home.common_dir):
-            if git_dir not in self.git_dirs:
-                with suppress(OSError):  # Claude Code renames the git dir of a worktree that it removes
-                    roots.append(checkout.linked(git_dir))
-        return roots
+        roots = checkout.linked_roots(self.home.common_dir)
+        return [root for git_dir, root in roots.items() if git_dir not in self.git_dirs]
 
     def new_stash_entries(self) -> set[str]:
         return set(refs.stash(self.home.common_dir)) - self.stash
