@@ -6,7 +6,6 @@ changed file that makes Git refuse. Start at `correction`.
 """
 
 import os
-from collections.abc import Sequence
 
 from synapse_git.agents import rights
 from synapse_git.agents.rights import Relation
@@ -35,6 +34,7 @@ from synapse_hub.shell.model.effects import (
     Step,
     Unstages,
     Writes,
+    written_or_removed,
 )
 
 # The relations to work that somebody other than the agent or Git has written.
@@ -151,24 +151,11 @@ def _cleared(ctx: CheckContext, here: Checkout, obstacles: dict[str, str]) -> se
                 cleared.update(pathspecs.matching(here, step.directory, specs, obstacles))
             case Commits(only=False):
                 cleared.update(path for path, status_code in obstacles.items() if status_code[0] not in " ?")
-    for effect in (*step.effects for step in ctx.earlier):
-        match effect:
-            case Writes(path):
-                cleared.update(_touched(here, [path], obstacles))
-            case Removes(paths):
-                cleared.update(_touched(here, paths, obstacles))
+    effects = (*step.effects for step in ctx.earlier)
+    changed = {os.path.realpath(path) for effect in effects for path in written_or_removed(effect)}
+    # An obstacle can be an untracked directory, so a change beneath it counts too.
+    for path in obstacles if changed else ():
+        real_path = os.path.realpath(f"{here.root}/{path}")
+        if any(repo_paths.overlap(real_path, changed_path) for changed_path in changed):
+            cleared.add(path)
     return cleared
-
-
-def _touched(here: Checkout, changed: Sequence[str], obstacles: dict[str, str]) -> list[str]:
-    """Return the ``obstacles`` that overlap one of the ``changed`` paths. An obstacle can be an untracked directory."""
-    changed_paths = [os.path.realpath(path) for path in changed]
-    real_paths = {path: os.path.realpath(f"{here.root}/{path}") for path in obstacles}
-    return [
-        path
-        for path, obstacle_path in real_paths.items()
-        if any(
-            repo_paths.covers(obstacle_path, changed_path) or repo_paths.covers(changed_path, obstacle_path)
-            for changed_path in changed_paths
-        )
-    ]

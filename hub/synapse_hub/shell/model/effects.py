@@ -576,6 +576,13 @@ type Effect = (
 )
 
 
+def written_or_removed(effect: Effect) -> tuple[str, ...]:
+    """Return the paths that ``effect`` writes or removes directly, as opposed to through Git's pathspecs."""
+    if isinstance(effect, Writes):
+        return (effect.path,)
+    return effect.paths if isinstance(effect, Removes) else ()
+
+
 @dataclass(frozen=True)
 class Step:
     """One command of a command line, with its effects.

@@ -192,4 +192,4 @@ def _has_submodule_in(ctx: CheckContext, here: Checkout, path: str) -> bool:
         return False
     tree = ctx.work.checkout(here).recorder.tree
     git_dirs = [os.path.realpath(checkout.at(tree.full(inner))) for inner in tree.submodules()]
-    return any(repo_paths.covers(path, git_dir) or repo_paths.covers(git_dir, path) for git_dir in git_dirs)
+    return any(repo_paths.overlap(path, git_dir) for git_dir in git_dirs)

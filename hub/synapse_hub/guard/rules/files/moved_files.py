@@ -46,7 +46,7 @@ def _may_stage(step: Step, stages: Stages, new_names: Sequence[str]) -> bool:
         if spec.startswith(":") or glob.has_magic(spec):
             return True
         path = os.path.realpath(joined(step.directory, spec))
-        if any(repo_paths.covers(path, name) or repo_paths.covers(name, path) for name in new_names):
+        if any(repo_paths.overlap(path, name) for name in new_names):
             return True
     return False
 

@@ -15,7 +15,7 @@ from synapse_hub.guard.line_authors import prompts
 from synapse_hub.guard.rules.head import autostashes, written_files
 from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import Return
-from synapse_hub.shell.model.effects import Discards, MovesHead, Removes, Step, TakesStash, Writes
+from synapse_hub.shell.model.effects import Discards, MovesHead, Step, TakesStash, written_or_removed
 
 _NEWEST_ENTRY = ("stash@{0}", "refs/stash@{0}")
 
@@ -129,12 +129,7 @@ def _runs_in(ctx: CheckContext, here: Checkout, step: Step) -> bool:
 
 def _writes_into(here: Checkout, step: Step, paths: Collection[str]) -> bool:
     """Return true if the step writes or removes one of ``paths``. Git would then refuse the pop."""
-    changed: list[str] = []
-    for effect in step.effects:
-        if isinstance(effect, Writes):
-            changed.append(effect.path)
-        elif isinstance(effect, Removes):
-            changed += effect.paths
+    changed = [*written_or_removed(effect) for effect in step.effects]
     root = os.path.realpath(here.root)
     for target in map(os.path.realpath, changed):
         if any(repo_paths.covers(target, f"{root}/{path}") for path in paths):
