@@ -12,6 +12,7 @@ from synapse_git.agents.rights import Relation
 from synapse_git.base import repo_paths
 from synapse_git.repo import git, operations, refs
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.guard.rules.branches import pull_lookups
 from synapse_hub.guard.rules.model import pathspecs
 from synapse_hub.guard.rules.model.check_context import CheckContext, listed_paths
 from synapse_hub.guard.rules.model.facts import Correction
@@ -96,11 +97,9 @@ def _move_over_agents_file(ctx: CheckContext, step: Step) -> MovesHead | None:
     if not target or not refs.head(here.git_dir):
         return None
     span = f"HEAD..{target}" if is_plain_switch else f"HEAD...{target}"
-    incoming = git.output(
-        here.root, "diff", "--name-only", "-z", "--no-renames", "--no-relative", span, "--", ok=(0, 128)
-    )
+    incoming = pull_lookups.changed_files(here, span)
     obstacles = _obstacles(here, Requires("clean checkout"))
-    in_the_way = {path for path in changed if obstacles.get(path) == " M"}.intersection(incoming.split("\0"))
+    in_the_way = {path for path in changed if obstacles.get(path) == " M"}.intersection(incoming)
     return move if in_the_way - _cleared(ctx, here, obstacles) else None
 
 

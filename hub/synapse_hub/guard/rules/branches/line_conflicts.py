@@ -15,7 +15,7 @@ from synapse_git.repo.git_objects import GITLINK
 from synapse_hub.checkouts import merge_conflicts
 from synapse_hub.guard.rules.files import file_lookups
 from synapse_hub.guard.rules.model import pathspecs
-from synapse_hub.guard.rules.model.check_context import CheckContext, listed_paths
+from synapse_hub.guard.rules.model.check_context import CheckContext, differing_files
 from synapse_hub.shell.model.effects import OWN_COMMIT, Commits, Discards, Merges, Stages
 
 
@@ -53,7 +53,7 @@ def _committed_work(ctx: CheckContext, root: str) -> Iterator[CommitFile]:
 
 def _committed_paths(ctx: CheckContext, here: Checkout, changed: Collection[str], own: set[str]) -> set[str]:
     """Return the ``changed`` files that the earlier commands would commit. ``own`` are those with the agent's lines."""
-    staged = set(listed_paths(here.root, "diff", "--cached", "--name-only", "-z", "--no-renames", "--no-relative"))
+    staged = differing_files(here, "--cached")
     not_discarded = set(changed)
     committed = set[str]()
     for step in ctx.earlier:

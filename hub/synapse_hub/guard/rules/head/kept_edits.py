@@ -13,7 +13,7 @@ from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.line_authors import prompts
 from synapse_hub.guard.rules.head import autostashes, written_files
-from synapse_hub.guard.rules.model.check_context import CheckContext
+from synapse_hub.guard.rules.model.check_context import CheckContext, differing_files
 from synapse_hub.guard.rules.model.facts import Return
 from synapse_hub.shell.model.effects import Discards, MovesHead, Step, TakesStash, written_or_removed
 
@@ -51,7 +51,7 @@ def _are_carried(ctx: CheckContext, here: Checkout, switch: MovesHead, edited: C
         return False
     # A switch can silently lose two kinds of edit. Git restores a file that the user has deleted. And a staged change
     # stops being a change if the target has the same content.
-    fragile = autostashes.differing(here, "--cached").intersection(edited)
+    fragile = differing_files(here, "--cached").intersection(edited)
     fragile.update(path for path in edited if not ctx.unfinished(here)[path].copy.mode)
     if not fragile:
         return True
@@ -59,7 +59,7 @@ def _are_carried(ctx: CheckContext, here: Checkout, switch: MovesHead, edited: C
     files = ctx.expected_refs(here, ctx.current).files
     if files.merged or not git.commit_id(here.root, files.start):
         return False
-    return fragile.isdisjoint(autostashes.differing(here, "HEAD", files.start))
+    return fragile.isdisjoint(differing_files(here, "HEAD", files.start))
 
 
 def after_pop(ctx: CheckContext, here: Checkout, stash: Discards, paths: Collection[str]) -> Return:
