@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from synapse_git.base import repo_paths
+from synapse_git.base import files, repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import checkout, commit_lists, git, left_markers, operations, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
@@ -234,11 +234,8 @@ def _output(status: int, output: bytes, complaint: str) -> bytes:
 
 def _fetched(here: Checkout) -> list[str]:
     """Return the commits that the last fetch got from other repositories, even if no reference names them yet."""
-    try:
-        with open(f"{here.git_dir}/FETCH_HEAD", "rb") as file:
-            lines = [os.fsdecode(line.rstrip(b"\n")).split("\t", 2) for line in file]
-    except OSError:
-        return []
+    content = os.fsdecode(files.read_or_empty(f"{here.git_dir}/FETCH_HEAD"))
+    lines = [line.split("\t", 2) for line in content.split("\n")]
     return [fields[0] for fields in lines if len(fields) == 3 and not _is_from_here(fields[2], here)]
 
 

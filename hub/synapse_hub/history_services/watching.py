@@ -4,10 +4,9 @@ This code runs on the event loop, so it must not read any directory. A disk that
 """
 
 import asyncio
-import os
 import time
 
-from synapse_git.base.repo_paths import from_wire, to_bytes
+from synapse_git.base import os_paths
 from synapse_hub.history_services.conflict_watch import ConflictWatch
 from synapse_hub.service.checkout_memory import WatchState
 from synapse_hub.service.scratch_worktrees import is_scratch
@@ -46,7 +45,7 @@ def watch_used_worktrees(services: Services, histories: Histories, conflicts: Co
     """Start or keep watching the guarded worktrees that are in use, without blocking. Return their ids."""
     guarded = [entry for _, entry in sorted(services.hub.state.worktrees.items()) if GUARD in entry.layers]
     used = [entry for entry in guarded if in_use(services, entry)]
-    roots = {entry.worktree: os.fsdecode(to_bytes(from_wire(entry.root))) for entry in used}
+    roots = {entry.worktree: os_paths.from_wire(entry.root) for entry in used}
     histories.keep(roots)
     for worktree, root in roots.items():
         state = _state(histories.watching(root), histories.failures.get(root, ""), services.hub.now())

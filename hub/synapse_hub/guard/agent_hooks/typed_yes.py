@@ -152,10 +152,7 @@ class TypedYes:
 
     def _is_typed(self, run: HookRun) -> bool:
         """Return true if the prompt comes from a user, and not from a script or another agent."""
-        # A session has "starters" if another agent has started it, and waits for it.
-        if not attendance.is_attended(self._sessions, run) or self._sessions.actors.starters(run.agent):
-            return False
-        return run.event.trigger.origin is Origin.PERSON
+        return attendance.can_confirm(self._sessions, run) and run.event.trigger.origin is Origin.PERSON
 
 
 def _call_to_repeat(command: str) -> str:

@@ -8,7 +8,7 @@ import os
 from collections.abc import Sequence
 from typing import assert_never
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, repo_paths, texts
 from synapse_git.changes.turns import undo_reversals
 from synapse_git.changes.turns.file_versions import FileVersions
 from synapse_git.changes.undo_stack import reasons, standing_undos
@@ -83,7 +83,7 @@ def _undone(work: WorkOwners, here: Checkout, notice: kinds.Undone) -> NoticeTex
     paths = [path for path in notice.paths if not _is_recovered(recorder, path, after=notice.entry)]
     if not paths:
         return NoticeText("")
-    locations = _shown(paths)
+    locations = list(map(repo_paths.show, paths))
     # `changes` is set if only selected changes were undone. `turns` is the number of undone turns (a turn is the work
     # on one prompt), or 0 if all changes were undone. `which` names those turns in words.
     if notice.changes:
@@ -140,7 +140,7 @@ def _undo_reversed(sessions: Sessions, work: WorkOwners, here: Checkout, notice:
         if undo.writer == notice.owner and still_undone:
             undone_turn_numbers |= undo.touched_turns
             keys += after_undo.keys_for_next_reversal(recorder, notice.root, still_undone)
-    files = texts.few(_shown(paths), _MAX_UNDONE_FILES)
+    files = path_lists.few(paths, _MAX_UNDONE_FILES)
     undone_turns = [turn for turn in turns.of(recorder.store, notice.owner) if turn.number in undone_turn_numbers]
     if not undone_turns:
         return NoticeText(f"synapse-git: The undo was reversed: your changes in {files} are back.", keys)
@@ -154,7 +154,7 @@ def _adopted(sessions: Sessions, work: WorkOwners, here: Checkout, notice: kinds
     paths = _with_lines_of(sessions, work, here, notice.owner, notice.paths)
     if not paths:
         return ""
-    return f"synapse-git: The user has made the changes in {texts.few(_shown(paths))} yours."
+    return f"synapse-git: The user has made the changes in {path_lists.few(paths)} yours."
 
 
 def _split_off(there: Checkout, notice: kinds.SplitOff) -> str:
@@ -186,7 +186,7 @@ def _committed(work: WorkOwners, here: Checkout, notice: kinds.Committed) -> str
         paths = [path for path in paths if _commit_has_lines(work, here, notice, path)]
     if not paths:
         return ""
-    return f"{notice.actor} has committed {texts.few(_shown(paths))}, which you were working on."
+    return f"{notice.actor} has committed {path_lists.few(paths)}, which you were working on."
 
 
 def _is_on_branch(here: Checkout, commit: str) -> bool:
@@ -210,7 +210,7 @@ def _touched_up(sessions: Sessions, work: WorkOwners, here: Checkout, notice: ki
     paths = _with_lines_of(sessions, work, here, notice.owner, notice.paths)
     if not paths:
         return ""
-    files, changes = texts.few(_shown(paths)), texts.few(notice.changes, _MAX_NAMED_SWAPS)
+    files, changes = path_lists.few(paths), texts.few(notice.changes, _MAX_NAMED_SWAPS)
     return f"synapse-git: {notice.actor} touched up your lines in {files} ({changes}). They stay yours."
 
 
@@ -233,7 +233,3 @@ def _with_lines_of(sessions: Sessions, work: WorkOwners, here: Checkout, agent: 
         if any(owner.may_be(agent) for owner in owners | view.writers(owners)):
             with_changes.append(path)
     return with_changes
-
-
-def _shown(paths: Sequence[str]) -> list[str]:
-    return list(map(repo_paths.show, paths))

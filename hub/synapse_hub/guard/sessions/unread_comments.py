@@ -52,12 +52,8 @@ class UnreadComments:
 
     def drop_those_in(self, agent: str, prompt: str) -> None:
         """Drop the comments that ``prompt`` contains. The command that resumes a session passes them in its prompt."""
-        unread = Unread(self._env, agent)
-        try:
-            if unread.exists():
-                unread.drop(lambda comment: comment.remark in prompt)
-        except _FAILURES as error:
-            _log(agent, error)
+        if Unread(self._env, agent).exists():
+            self._call(lambda unread: unread.drop(lambda comment: comment.remark in prompt), agent)
 
     def begin_wait(self, agent: str) -> str:
         """Prepare for a hook to wait for comments. Return the answer for that hook, or '' if it cannot wait."""

@@ -3,12 +3,11 @@
 import os
 from collections.abc import Sequence
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, repo_paths, texts
 from synapse_git.changes.undo_stack import reasons, standing_undos
 from synapse_git.changes.undo_stack.redo_request import RedoRequest
 from synapse_git.protocol.actions import ActionReply
 from synapse_git.views import review
-from synapse_hub.history_services.page import wording
 from synapse_hub.history_services.undoing import Undoing
 
 
@@ -24,7 +23,7 @@ def run(undoing: Undoing, repository: str, undo_id: str) -> ActionReply:
     redone = undoing.redo(undos[undo_id].root, RedoRequest(undo_id))
     if not redone.blocked:
         commands = _staging_again(undos[undo_id].root, redone.unstaged)
-        return ActionReply("done", "The changes are back", [wording.files(redone.paths)], commands=commands)
+        return ActionReply("done", "The changes are back", [path_lists.few(redone.paths)], commands=commands)
     details = [f"{repo_paths.show(file.path)}: {texts.safe(file.why, most=None)}." for file in redone.blocked]
     commands = []
     # `first` is the id of a later undo that changed a blocked file, and has to be reversed first.

@@ -4,8 +4,6 @@ The reasons and questions are the same as those of ``synapse-git undo``. A "turn
 lines "at stake" are those that depend on the changes to be undone.
 """
 
-from collections.abc import Sequence
-
 from synapse_git.base import path_lists, repo_paths, row_lists, texts
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.uncommitted.checkout_work import Work
@@ -34,14 +32,14 @@ def result(work: Work, target: UndoTarget, request: UndoRequest, outcome: UndoRe
         text, details = f"Undid the change at {_places(outcome)}", [f"It was a part of {what}."]
     elif request.pathspecs:
         text, details = (
-            f"Undid the changes in {files(ways_on.changed_paths(outcome))}",
+            f"Undid the changes in {path_lists.few(ways_on.changed_paths(outcome))}",
             [f"They were a part of {what}."],
         )
     # The undo has kept the changes that are only probably the writer's.
     elif request.only_sure:
-        text, details = f"Undid a part of {what}", [files(ways_on.changed_paths(outcome))]
+        text, details = f"Undid a part of {what}", [path_lists.few(ways_on.changed_paths(outcome))]
     else:
-        text, details = f"Undid {what}", [files(ways_on.changed_paths(outcome))]
+        text, details = f"Undid {what}", [path_lists.few(ways_on.changed_paths(outcome))]
     return ActionReply("done", text, [*details, *_remarks(target, request, outcome)], redo=outcome.id)
 
 
@@ -88,11 +86,6 @@ def tied_changes(plan: UndoResult) -> ActionReply:
     return ActionReply("refused", "This change is tied to another", [f"The undo would change {_places(plan)}."])
 
 
-def files(paths: Sequence[str]) -> str:
-    """Name the first few paths, for display."""
-    return path_lists.few(paths)
-
-
 def _name_changes(work: Work, request: UndoRequest, outcome: UndoResult) -> str:
     """Return a phrase that names the changes: the turns that made them, or else their author."""
     if outcome.turns:
@@ -114,10 +107,14 @@ def _remarks(target: UndoTarget, request: UndoRequest, outcome: UndoResult) -> l
             words += ["--", *request.pathspecs]
         remarks.append(f"To undo that too: {_command(target, *words)}")
     if ignored := [file.path for file in outcome.ignored]:
-        remarks.append(f"Not undone, since Git ignores it and others may have written it too: {files(ignored)}.")
+        remarks.append(
+            f"Not undone, since Git ignores it and others may have written it too: {path_lists.few(ignored)}."
+        )
     remarks += reasons.about_new_ignored(outcome)
     if unstaged := [file.path for file in outcome.unstaged]:
-        remarks.append(f"The index had other lines of {files(unstaged)}. synapse-git recover has that version.")
+        remarks.append(
+            f"The index had other lines of {path_lists.few(unstaged)}. synapse-git recover has that version."
+        )
     if any(file.committed for file in outcome.done):
         remarks.append("No commit was changed. The undo is an uncommitted change.")
     if outcome.unchecked:

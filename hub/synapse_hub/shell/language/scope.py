@@ -74,7 +74,7 @@ class ShellScope:
         return parameters[number - 1 : number]
 
     def environment(self) -> dict[str, Word]:
-        return {name: next(iter(self.variables.get(name, ())), None) for name in self.exported}
+        return {name: self._text(name) for name in self.exported}
 
     def change_directory(self, words: list[Word], disk: Disk) -> bool | None:
         """Simulate ``cd``, ``pushd`` or ``popd``. Return whether it succeeds, or None if that is unknown."""

@@ -11,7 +11,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from fnmatch import fnmatchcase
 
-from synapse_git.base import files
+from synapse_git.base import files, repo_paths
 from synapse_hub.shell.model.command import joined
 from synapse_hub.shell.model.limits import MAX_PATH_CHARACTERS, Budget, Limit
 
@@ -82,7 +82,7 @@ class Disk:
 
     def is_moved(self, path: str) -> bool:
         """Return true if the line moves something to ``path``, or to a directory above it."""
-        return not self.moved.isdisjoint(_path_and_parents(path))
+        return not self.moved.isdisjoint(repo_paths.upwards(path))
 
     def before_line(self, path: str) -> str:
         """Return where the content of ``path`` is before the line runs.
@@ -90,7 +90,7 @@ class Disk:
         After ``mv old new``, that is ``old/a.py`` for ``new/a.py``. A path that already exists, or that the line
         neither moves nor copies anything to, is returned unchanged.
         """
-        for copy in _path_and_parents(path):
+        for copy in repo_paths.upwards(path):
             if copy in self._copies and not os.path.lexists(path):
                 return self._copies[copy] + path[len(copy) :]
         return path
@@ -112,7 +112,7 @@ class Disk:
         Return None for any other test, or if the line may have changed the result.
         """
         probe = {"-e": os.path.exists, "-f": os.path.isfile, "-d": os.path.isdir}.get(test)
-        if not probe or not path or self.is_new(path) or not self._removed.isdisjoint(_path_and_parents(path)):
+        if not probe or not path or self.is_new(path) or not self._removed.isdisjoint(repo_paths.upwards(path)):
             return None
         return probe(path) or (None if self.uncertain else False)
 
@@ -141,7 +141,7 @@ class Disk:
     def followed(self, path: str) -> str:
         """Resolve those symbolic links in ``path`` that the line creates."""
         for _ in range(_MAX_LINKS):
-            link = next((one for one in _path_and_parents(path) if one in self._links), None) if self._links else None
+            link = next((one for one in repo_paths.upwards(path) if one in self._links), None) if self._links else None
             if link is None:
                 break
             path = self._links[link] + path[len(link) :]
@@ -222,9 +222,3 @@ class Disk:
                     yield from self._match_component(directory, f"{start}{name}/", part, last=False, hidden=hidden)
         else:
             yield from (f"{start}{name}/" for name in names if self.is_directory(joined(full, name)))
-
-
-def _path_and_parents(path: str) -> Iterator[str]:
-    while path:
-        yield path
-        path = path.rpartition("/")[0]

@@ -6,10 +6,11 @@ files are removed, so nothing can be lost.
 """
 
 import os
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from synapse_git.base import layout
+from synapse_git.history.recording.checkout.working_tree import directories_above
 from synapse_git.repo import git
 from synapse_git.views import patch_paths
 from synapse_hub.shell.model.effects import Cleans, Sparsifies
@@ -51,7 +52,7 @@ class SparseCheckouts:
             modified = _files(root, "--modified") - _files(root, "--deleted")
             if effect.verb != "clean":
                 untracked = _files(root, "--others", "--exclude-standard")
-        if removed := _outside(root, after.directories, modified) - _parents(untracked):
+        if removed := _outside(root, after.directories, modified) - directories_above(untracked):
             ignored_option = "-x" if effect.verb == "clean" else "-X"
             specs = [f":(top,literal){path}/" for path in sorted(removed)]
             yield Cleans(("-d", ignored_option, "-f", "-f", "--", *specs), spelled_out=False)
@@ -82,24 +83,13 @@ def _changed(before: _Sparsity, effect: Sparsifies, prefix: str) -> _Sparsity:
 
 def _outside(root: str, cone: frozenset[str], modified: set[str]) -> set[str]:
     """Return the topmost tracked directories on disk that contain no part of the cone, and no modified file."""
-    staying = _parents([*cone, *modified])
+    staying = directories_above([*cone, *modified])
     outside = set()
-    for path in _parents(_files(root, "--cached")) - staying:
-        ancestors = _parents([path])
+    for path in directories_above(_files(root, "--cached")) - staying:
+        ancestors = directories_above([path])
         if ancestors <= staying and cone.isdisjoint([path, *ancestors]) and os.path.isdir(f"{root}/{path}"):
             outside.add(path)
     return outside
-
-
-def _parents(paths: Iterable[str]) -> set[str]:
-    """Return all directories that contain one of ``paths``, except the checkout's root."""
-    parents = set()
-    for path in paths:
-        parent = os.path.dirname(path)
-        while parent and parent not in parents:
-            parents.add(parent)
-            parent = os.path.dirname(parent)
-    return parents
 
 
 def _files(root: str, *options: str) -> set[str]:
