@@ -13,7 +13,7 @@ import math
 import os
 import threading
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import closing, suppress
+from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git.agents import agent_tasks
@@ -214,15 +214,11 @@ class TurnRecords:
 
     def in_each(self, names: Iterable[str], update: Callable[[Store], None]) -> None:
         """Call ``update`` for each of the named histories, including those that are no longer running."""
-        running = {history.store.folder: history.store for history in self._histories.running()}
         for name in names:
             folder = f"{location.base_folder(os.environ)}/{name}"
-            with suppress(CheckoutError):
-                if folder in running:
-                    update(running[folder])
-                elif location.exists(folder):
-                    with closing(Store(folder)) as store:
-                        update(store)
+            if location.exists(folder):
+                with suppress(CheckoutError), self._histories.opened(folder) as store:
+                    update(store)
 
 
 def _has_committed(store: Store, agent: str, since: float) -> bool:

@@ -6,8 +6,7 @@ are for their owner.
 """
 
 import os
-from collections.abc import Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, suppress
 from typing import assert_never
 
 from synapse_git.base import repo_paths, texts
@@ -52,7 +51,7 @@ def render(sessions: Sessions, histories: Histories, reader: str, notice: LinesL
     """Return the text of ``notice``, which is '' if all of the changes are back. Raises: CheckoutError."""
     if not location.exists(notice.history):
         return NoticeText("")
-    with _opened(histories, notice.history) as store:
+    with histories.opened(notice.history) as store:
         if notice.view == "stashed" and notice.writer.agents:
             return stash_wording.render(sessions, reader, store, notice)
         loss = _remaining_loss(store, notice)
@@ -60,17 +59,6 @@ def render(sessions: Sessions, histories: Histories, reader: str, notice: LinesL
             return NoticeText("")
         sessions.notices.mark_reported(reader, "loss", store, loss.root, loss.paths)
         return NoticeText(f"synapse-git: {_text(store, notice, loss)}")
-
-
-@contextmanager
-def _opened(histories: Histories, folder: str) -> Iterator[Store]:
-    """Yield the store of the edit history in ``folder``, and open it temporarily if that history is not running."""
-    for history in histories.running():
-        if history.store.folder == folder:
-            yield history.store
-            return
-    with closing(Store(folder)) as store:
-        yield store
 
 
 def _remaining_loss(store: Store, notice: LinesLost) -> Loss:
