@@ -8,7 +8,7 @@ Work is "left over" if its session had ended before the acting agent's session b
 """
 
 from collections.abc import Callable, Collection, Iterable, Sequence
-from dataclasses import replace
+from dataclasses import KW_ONLY, dataclass, replace
 from functools import cache
 
 from synapse_git.agents import agent_names
@@ -42,15 +42,14 @@ from synapse_hub.shell.model.effects import Effect, Step
 from synapse_hub.writer import Hub
 
 
+@dataclass(eq=False)
 class CheckContext:
     """The acting agent, its command line, and cached reads for one tool call. Methods may raise `CheckoutError`.
 
-    Args:
-        directory: where the call begins.
-        home: the checkout that contains ``directory``.
-        began: the edit history must be up to date as of this Unix time, or it is synced again.
-
     Attributes:
+        home: the checkout that contains ``_directory``.
+        _directory: where the call begins.
+        _began: the edit history must be up to date as of this Unix time, or it is synced again.
         steps: all steps of the command line.
         earlier: the steps that have already been looked up, except those that Git will refuse.
         current: the step that is being looked up.
@@ -61,33 +60,24 @@ class CheckContext:
         touched: for each checkout's root, the checkout and the paths that the call changes, spelled as in claims.
     """
 
-    def __init__(
-        self,
-        author: Author,
-        home: Checkout | None,
-        checkouts: CheckoutLookup,
-        directory: str,
-        began: float,
-        *,
-        hub: Hub,
-        sessions: Sessions,
-        work: WorkOwners,
-        authorship: Authorship,
-        presence: Presence,
-        claims: ClaimChecks,
-    ) -> None:
-        self.hub = hub
-        self.sessions = sessions
-        self.work = work
-        self.presence = presence
-        self.claims = claims
-        self.checkouts = checkouts
-        self.author = author
-        self.agent = author.name
-        self.view = sessions.viewpoint(author.name)
+    author: Author
+    home: Checkout | None
+    checkouts: CheckoutLookup
+    _directory: str
+    _began: float
+    _: KW_ONLY
+    hub: Hub
+    sessions: Sessions
+    work: WorkOwners
+    authorship: Authorship
+    presence: Presence
+    claims: ClaimChecks
+
+    def __post_init__(self) -> None:
+        self.agent = self.author.name
+        self.view = self.sessions.viewpoint(self.agent)
         # Other agents that have asked for their work to be included in this commit.
         self.partners: Sequence[str] = ()
-        self.home = home
         self.steps: list[Step] = []
         self.earlier: list[Step] = []
         self.current = Step("", "", ())
@@ -95,9 +85,6 @@ class CheckContext:
         self.doubted: dict[str, None] = {}
         self.spent_copies: set[str] = set()
         self.touched: dict[str, tuple[Checkout, dict[str, None]]] = {}
-        self.authorship = authorship
-        self._directory = directory
-        self._began = began
         self._unfinished: dict[str, dict[str, FileState]] = {}
         self._checkouts: dict[str, Checkout | None] = {}
         self._present_refs = cache(PresentRefs)
