@@ -43,13 +43,10 @@ def ids_for(history: RepositoryHistory, calls: Sequence[RunningCall], lost: Stor
 
 def _shown_entries(calls: Sequence[RunningCall]) -> set[str]:
     """Return the object ids that the user was shown when approving ``calls``."""
-    entries: set[str] = set()
-    for call in calls:
-        # `stakes` are the things that the user has approved. Stash entries are filed under `Topic.OTHER`.
-        for item in call.stakes:
-            if item.topic is Topic.OTHER:
-                entries.update(filter(_OBJECT_ID.fullmatch, item.ids))
-    return entries
+    # `stakes` are the things that the user has approved. Stash entries are filed under `Topic.OTHER`.
+    items = (*call.stakes for call in calls)
+    ids = (*item.ids for item in items if item.topic is Topic.OTHER)
+    return set(filter(_OBJECT_ID.fullmatch, ids))
 
 
 def _has_version(objects: GitObjects, entry: str, lost: Stored) -> bool:

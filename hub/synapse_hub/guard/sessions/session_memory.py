@@ -75,11 +75,8 @@ class SessionMemory:
 
     def agents(self) -> dict[str, AgentMemory]:
         """List all sessions and subagents that are remembered, by name."""
-        agents: dict[str, AgentMemory] = {}
         with self._lock:
-            for stored in self._files.values():
-                agents |= stored.agents
-        return agents
+            return {**stored.agents for stored in self._files.values()}
 
     def of(self, agent: str) -> AgentMemory:
         """Look up one agent. The result is empty if nothing is remembered."""

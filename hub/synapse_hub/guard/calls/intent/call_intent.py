@@ -76,11 +76,8 @@ class Intent:
 
         Git commands are left out, because the guard's checks work out where those act.
         """
-        directories = []
-        for command in self.commands:
-            if command.directory and command.program != "git" and programs.writes_besides(command) != "nothing":
-                directories.append(command.directory)
-        return directories
+        others = [command for command in self.commands if command.directory and command.program != "git"]
+        return [command.directory for command in others if programs.writes_besides(command) != "nothing"]
 
     @property
     def may_write(self) -> bool:

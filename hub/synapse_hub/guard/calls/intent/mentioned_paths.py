@@ -63,8 +63,5 @@ def _in_texts(directory: str, texts: Iterable[str]) -> set[str]:
 
 
 def _resolved(directory: str, words: Iterable[str]) -> set[str]:
-    paths = set()
-    for word in islice(dict.fromkeys(words), _MAX_LOOKUPS):
-        if "\0" not in word:
-            paths.add(real_directories.of(joined(directory, word)))
-    return paths
+    looked_up = islice(dict.fromkeys(words), _MAX_LOOKUPS)
+    return {real_directories.of(joined(directory, word)) for word in looked_up if "\0" not in word}

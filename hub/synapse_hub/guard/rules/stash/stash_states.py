@@ -185,7 +185,5 @@ def _changed_files(
 
 def _unordered(states: set[StashState]) -> StashState:
     """Merge ``states`` into one state that has all their entries, in an unknown order."""
-    entries: set[Entry] = set()
-    for state in states:
-        entries.update(state.entries)
+    entries = {*state.entries for state in states}
     return StashState(tuple(entries), is_ordered=False)
