@@ -11,7 +11,7 @@ import re
 import shlex
 from collections import deque
 from enum import Enum, auto
-from itertools import takewhile
+from itertools import batched, takewhile
 from typing import NamedTuple
 
 from synapse_hub.shell.launchers.new_worktrees import IntoWorktree
@@ -177,6 +177,7 @@ def _unwrap_synapse_git(words: list[Word]) -> Unwrapped | None:
         return None
     parsed = _our_arguments(rest)
     directory = parsed.values.get("C", ".")
+    agent_env = {"SYNAPSE_AGENT": parsed.values["agent"]} if "agent" in parsed.values else {}
     match parsed.operands:
         case ["alone", *command] if command:
             return Unwrapped(command, [*moves, directory, DirectoryChange.INTO_PRIVATE_COPY], {})
@@ -186,14 +187,12 @@ def _unwrap_synapse_git(words: list[Word]) -> Unwrapped | None:
             )
             return Unwrapped(command, [*moves, directory, worktree], {})
         case ["run", *_] if "--" in rest[:-1]:
-            env = {"SYNAPSE_AGENT": parsed.values["agent"]} if "agent" in parsed.values else {}
-            return Unwrapped(rest[rest.index("--") + 1 :], [*moves, directory], env)
+            return Unwrapped(rest[rest.index("--") + 1 :], [*moves, directory], agent_env)
         case ["with", _, *command] if command:
             # For `with`, -C only selects the repository of the lock. The command runs in the current directory.
             return Unwrapped(command, [*moves, "."], {})
         case ["session", "run", *command] if command:
-            env = {"SYNAPSE_AGENT": parsed.values["agent"]} if "agent" in parsed.values else {}
-            return Unwrapped(command, [*moves, directory], env)
+            return Unwrapped(command, [*moves, directory], agent_env)
     return None
 
 
@@ -285,7 +284,7 @@ def xargs_commands(words: list[Word], text: Word) -> list[list[Word]]:
     batch_size = parsed.value("n", "max-args") or ""
     if batch_size.isdecimal() and len(batch_size) < 9 and int(batch_size):
         Limit.EXPANDED_WORDS.check(len(command) * len(items) // int(batch_size))
-        return [[*command, *items[start : start + int(batch_size)]] for start in range(0, len(items), int(batch_size))]
+        return [[*command, *batch] for batch in batched(items, int(batch_size), strict=False)]
     return [[*command, *items]] if items or not parsed.has("r", "no-run-if-empty") else []
 
 

@@ -173,7 +173,7 @@ class _Query:
                     # The line creates this starting path, and may put more files there than can be seen now.
                     is_complete = False
             with suppress(OSError, ValueError):
-                pending.append(_Entry(start, full, stat.S_IFMT(os.lstat(full).st_mode), 0))
+                pending.append(_Entry(start, full, _kind_of(full), 0))
             pending += self._moved_below(start)
         while pending:
             self._disk.check_time()
@@ -201,12 +201,7 @@ class _Query:
             depth = relative_path.count("/") + 1
             if depth <= self._depths["-maxdepth"] and not repo_paths.covers(top, current_path):
                 with suppress(OSError, ValueError):
-                    yield _Entry(
-                        os.path.join(start, relative_path),
-                        current_path,
-                        stat.S_IFMT(os.lstat(current_path).st_mode),
-                        depth,
-                    )
+                    yield _Entry(os.path.join(start, relative_path), current_path, _kind_of(current_path), depth)
 
     def _parse_alternatives(self) -> _Test:
         branches: list[list[_Test]] = [[]]
@@ -292,6 +287,11 @@ def _matching(pattern: str, disk: Disk) -> _Test:
     basic = re.sub(r"\[[^]]*\]|\\.|[+?]", lambda symbol: _BASIC_SPELLING.get(symbol[0], symbol[0]), pattern)
     whole = regex.Regex(rf"^\({basic}\)$", disk.check_time, extended=False)
     return lambda entry: whole.occurs_in(entry.path)
+
+
+def _kind_of(path: str) -> int:
+    """Return the file's type, such as `stat.S_IFDIR`, without following a link. Raises: OSError, ValueError."""
+    return stat.S_IFMT(os.lstat(path).st_mode)
 
 
 def _children(parent: _Entry) -> Iterator[_Entry]:
