@@ -269,11 +269,10 @@ def import_journal(directory: str, source: str) -> dict[str, Any]:
     backup = _back_up(directory)
     # Write the mark before replacing the journal. After a crash in between, the old journal is behind its mark, so the
     # hub refuses to use it.
-    file = MarkFile(os.path.join(directory, "journal.mark"))
     # ``turn`` counts the writes of the mark. The mark with the highest count is the one that is read.
     turn, epoch = mark.turn + 1 if mark else 0, restored.epoch
-    file.write(Mark(known_id or uuid.uuid4().hex, row.incarnation, row.seq, epoch, row.hash.hex(), turn))
-    file.close()
+    with closing(MarkFile(os.path.join(directory, "journal.mark"))) as file:
+        file.write(Mark(known_id or uuid.uuid4().hex, row.incarnation, row.seq, epoch, row.hash.hex(), turn))
     for suffix in ("-wal", "-shm"):
         files.remove(path + suffix)
     os.replace(path + ".fresh", path)

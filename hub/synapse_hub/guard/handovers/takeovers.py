@@ -97,11 +97,9 @@ class Takeovers:
 
     def _stashed(self, here: Checkout, name: str) -> list[str]:
         """Return the files for which the stash has changes of the predecessor."""
-        recorder, paths = self._histories.of(here).checkout(here).recorder, set()
-        for stored in recorder.store.stashed_removals(recorder.id):
-            if any(map(written_by(name), stored.entry.owners)):
-                paths.add(stored.path)
-        return sorted(paths)
+        recorder = self._histories.of(here).checkout(here).recorder
+        removals = recorder.store.stashed_removals(recorder.id)
+        return sorted({stored.path for stored in removals if any(map(written_by(name), stored.entry.owners))})
 
     def _held(self, here: Checkout, name: str) -> list[Claim]:
         """Return the claims that a session and its subagents hold in this checkout.

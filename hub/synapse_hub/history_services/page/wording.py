@@ -27,19 +27,17 @@ def result(work: Work, target: UndoTarget, request: UndoRequest, outcome: UndoRe
     if not outcome.done:
         return ActionReply("refused", "Nothing was undone", _reasons(request, outcome))
     what = _name_changes(work, request, outcome)
+    files = path_lists.few(ways_on.changed_paths(outcome))
     # `outcome.changes` lists the chosen hunks, if only some were chosen.
     if outcome.changes:
         text, details = f"Undid the change at {_places(outcome)}", [f"It was a part of {what}."]
     elif request.pathspecs:
-        text, details = (
-            f"Undid the changes in {path_lists.few(ways_on.changed_paths(outcome))}",
-            [f"They were a part of {what}."],
-        )
+        text, details = f"Undid the changes in {files}", [f"They were a part of {what}."]
     # The undo has kept the changes that are only probably the writer's.
     elif request.only_sure:
-        text, details = f"Undid a part of {what}", [path_lists.few(ways_on.changed_paths(outcome))]
+        text, details = f"Undid a part of {what}", [files]
     else:
-        text, details = f"Undid {what}", [path_lists.few(ways_on.changed_paths(outcome))]
+        text, details = f"Undid {what}", [files]
     return ActionReply("done", text, [*details, *_remarks(target, request, outcome)], redo=outcome.id)
 
 
@@ -106,15 +104,11 @@ def _remarks(target: UndoTarget, request: UndoRequest, outcome: UndoResult) -> l
         if request.pathspecs:
             words += ["--", *request.pathspecs]
         remarks.append(f"To undo that too: {_command(target, *words)}")
-    if ignored := [file.path for file in outcome.ignored]:
-        remarks.append(
-            f"Not undone, since Git ignores it and others may have written it too: {path_lists.few(ignored)}."
-        )
+    if ignored := path_lists.few(file.path for file in outcome.ignored):
+        remarks.append(f"Not undone, since Git ignores it and others may have written it too: {ignored}.")
     remarks += reasons.about_new_ignored(outcome)
-    if unstaged := [file.path for file in outcome.unstaged]:
-        remarks.append(
-            f"The index had other lines of {path_lists.few(unstaged)}. synapse-git recover has that version."
-        )
+    if unstaged := path_lists.few(file.path for file in outcome.unstaged):
+        remarks.append(f"The index had other lines of {unstaged}. synapse-git recover has that version.")
     if any(file.committed for file in outcome.done):
         remarks.append("No commit was changed. The undo is an uncommitted change.")
     if outcome.unchecked:
