@@ -12,9 +12,8 @@ from synapse_git.agents.rights import Relation
 from synapse_git.base import repo_paths
 from synapse_git.repo import git, operations, refs
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.rules.branches import pull_lookups
 from synapse_hub.guard.rules.model import pathspecs
-from synapse_hub.guard.rules.model.check_context import CheckContext, listed_paths
+from synapse_hub.guard.rules.model.check_context import CheckContext, differing_files, listed_paths
 from synapse_hub.guard.rules.model.facts import Correction
 from synapse_hub.shell.model.effects import (
     Commits,
@@ -97,7 +96,7 @@ def _move_over_agents_file(ctx: CheckContext, step: Step) -> MovesHead | None:
     if not target or not refs.head(here.git_dir):
         return None
     span = f"HEAD..{target}" if is_plain_switch else f"HEAD...{target}"
-    incoming = pull_lookups.changed_files(here, span)
+    incoming = differing_files(here, span, ok=(0, 128))
     obstacles = _obstacles(here, Requires("clean checkout"))
     in_the_way = {path for path in changed if obstacles.get(path) == " M"}.intersection(incoming)
     return move if in_the_way - _cleared(ctx, here, obstacles) else None

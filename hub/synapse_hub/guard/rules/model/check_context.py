@@ -300,15 +300,18 @@ def hidden_files(here: Checkout, paths: Collection[str]) -> dict[str, str]:
     return {line[2:]: "S" if line[0] in "Ss" else "h" for line in listed if line[0] == "S" or line[0].islower()}
 
 
-def differing_files(here: Checkout, *arguments: str, among: Collection[str] = ()) -> set[str]:
+def differing_files(
+    here: Checkout, *arguments: str, among: Collection[str] = (), ok: Collection[int] = (0,)
+) -> set[str]:
     """Return the files that ``git diff`` lists with these arguments. Raises: CheckoutError.
 
     ``among`` only saves Git some work. If it has too many paths for a command line, other files are listed too.
+    ``ok`` lists the exit statuses that count as success.
     """
     options = ("--name-only", "-z", "--no-renames", "--no-relative")
-    return set(listed_paths(here.root, "diff", *options, *arguments, "--", *uncommitted.specs(among)))
+    return set(listed_paths(here.root, "diff", *options, *arguments, "--", *uncommitted.specs(among), ok=ok))
 
 
-def listed_paths(directory: str, *arguments: str) -> list[str]:
+def listed_paths(directory: str, *arguments: str, ok: Collection[int] = (0,)) -> list[str]:
     """Run a Git command that includes ``-z``, and return the entries that it lists. Raises: CheckoutError."""
-    return git.output(directory, *arguments).split("\0")[:-1]
+    return git.output(directory, *arguments, ok=ok).split("\0")[:-1]
