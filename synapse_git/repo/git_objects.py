@@ -40,6 +40,12 @@ class TreeEntry(NamedTuple):
         """Return the entry in the text form that the edit history stores."""
         return f"{self.mode:o} {self.id}"
 
+    @classmethod
+    def of_key(cls, key: str) -> TreeEntry | None:
+        """Reverse `key`. Return None for '', which stands for a missing file."""
+        mode, _, object_id = key.partition(" ")
+        return cls(int(mode, 8), object_id) if object_id else None
+
 
 class GitObjects:
     """A reader of one repository's objects. Thread-safe.

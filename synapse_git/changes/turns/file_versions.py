@@ -110,6 +110,17 @@ class FileVersions:
             before = self.at_head(stored)
         return FileStep(before, self._after(stored), stored)
 
+    def own_change(self, stored: Stored) -> FileStep:
+        """Return the `change` without the content that other commits brought into the file.
+
+        A reset to another commit both discards the file's uncommitted changes and checks out that commit's version.
+        Only the discard is the agent's change, so the result is taken to be the version of the old HEAD.
+        """
+        change = self.change(stored)
+        if not stored.entry.discarded_by_move:
+            return change
+        return change._replace(after=VersionRef.of_git(stored.path, TreeEntry.of_key(stored.entry.base)))
+
     def at_head(self, stored: Stored) -> VersionRef:
         """Return the version that HEAD had when the change was made."""
         at_head = stored.entry.at_head
@@ -118,8 +129,7 @@ class FileVersions:
             at_head = previous.entry.at_head
         if at_head is None:
             return self._by_reflog(stored)
-        mode, _, blob = at_head.partition(" ")
-        return VersionRef.of_git(stored.path, TreeEntry(int(mode, 8), blob) if blob else None)
+        return VersionRef.of_git(stored.path, TreeEntry.of_key(at_head))
 
     def without_gaps(self, changes: Iterable[FileStep]) -> list[FileStep]:
         """Return the changes, with an extra step wherever a change does not start from the previous result."""

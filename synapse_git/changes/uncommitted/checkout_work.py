@@ -204,7 +204,7 @@ class FileWork:
     @cached_property
     def base(self) -> TreeEntry | None:
         """The file's entry in HEAD, or None for a new file."""
-        return _base(self.state)
+        return TreeEntry.of_key(self.state.base)
 
     @cached_property
     def content(self) -> bytes | None:
@@ -670,7 +670,7 @@ class Work:
 
     def _mode(self, state: FileState) -> int:
         """Return the mode that Git would record, given ``core.filemode`` and ``core.symlinks``."""
-        mode, base = git_mode(state.copy.mode), _base(state)
+        mode, base = git_mode(state.copy.mode), TreeEntry.of_key(state.base)
         earlier = base.mode if base else REGULAR
         if mode == earlier or not stat.S_ISREG(mode):
             return mode
@@ -692,8 +692,3 @@ class Work:
         config = git_config.cached(self.tree.git_dir)
         entries = {key: config.last(f"core.{key}") for key in ("filemode", "symlinks")}
         return {key: entry is None or bool(settings.boolean(entry.value)) for key, entry in entries.items()}
-
-
-def _base(state: FileState) -> TreeEntry | None:
-    mode, _, object_id = state.base.partition(" ")
-    return TreeEntry(int(mode, 8), object_id) if object_id else None

@@ -27,7 +27,6 @@ from synapse_git.history.lines import same_file
 from synapse_git.history.storage.records import EntryKind
 from synapse_git.history.storage.store import Stored
 from synapse_git.repo.committed_renames import CommittedRenames
-from synapse_git.repo.git_objects import TreeEntry
 
 
 class Lineages:
@@ -98,15 +97,7 @@ class Lineages:
         return self._through_commits or self.pairs.has_same_head(undone)
 
     def _change(self, stored: Stored) -> FileStep:
-        change = self._versions.change(stored)
-        if not (self._through_commits and stored.entry.discarded_by_move):
-            return change
-        # The turn ran `git reset --hard origin/main`, which discarded the file's changes. The discarding is the turn's
-        # work, but the lines of origin/main are not. So let the change end at the version that HEAD had before the
-        # reset. That is `entry.base`, as "MODE BLOB", or '' if HEAD had no such file.
-        mode, _, blob = stored.entry.base.partition(" ")
-        in_head = TreeEntry(int(mode, 8), blob) if blob else None
-        return change._replace(after=VersionRef.of_git(stored.path, in_head))
+        return self._versions.own_change(stored) if self._through_commits else self._versions.change(stored)
 
     # ---- renames that the history has not recorded ----
 
