@@ -24,7 +24,7 @@ from synapse_git.history.lines.line_matching import (
     strings,
     unwrapped,
 )
-from synapse_git.history.lines.writers import Writers
+from synapse_git.history.lines.writers import Writer, Writers
 
 # These patterns are compiled at their first use, since most commands load this module only to decode a `TouchUp`.
 _WORD_CHARACTER = rb"[\w$\x80-\xff]"
@@ -74,6 +74,11 @@ class TouchUp(msgspec.Struct, frozen=True, omit_defaults=True):
         yield self
         for touch_up in filter(None, self.earlier):
             yield from touch_up.with_earlier()
+
+    def relabelled(self, relabel: Callable[[Writer], Writer]) -> TouchUp:
+        """Return a copy with ``relabel`` applied to the writers of this touch-up and of all earlier ones."""
+        earlier = tuple(touch_up and touch_up.relabelled(relabel) for touch_up in self.earlier)
+        return msgspec.structs.replace(self, by=frozenset(map(relabel, self.by)), earlier=earlier)
 
     @property
     def indents(self) -> bool:

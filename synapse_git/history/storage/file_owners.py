@@ -366,18 +366,13 @@ class Ownership(msgspec.Struct, frozen=True, omit_defaults=True):
         def changed(marks: Iterable[Writer]) -> Writers:
             return frozenset(map(relabel, marks))
 
-        def of_touch_up(touch_up: TouchUp | None) -> TouchUp | None:
-            if touch_up is None:
-                return None
-            return replace(touch_up, by=changed(touch_up.by), earlier=tuple(map(of_touch_up, touch_up.earlier)))
-
         runs = [
             Run(
                 run.count,
                 changed(run.added_by),
                 changed(run.removed_by),
                 run.texts,
-                of_touch_up(run.touch_up),
+                run.touch_up and run.touch_up.relabelled(relabel),
                 changed(run.corrects),
                 run.is_only_deleted,
             )

@@ -21,7 +21,6 @@ from synapse_git.changes.uncommitted.separation import OwnerFilter
 from synapse_git.changes.undo.model import added_layout
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import Line
-from synapse_git.history.lines.line_touch_ups import TouchUp
 from synapse_git.history.lines.writers import NOBODY, Writer, Writers
 from synapse_git.history.storage.records import Place
 
@@ -129,12 +128,6 @@ def touched_lines(place: Place, line_count: int) -> tuple[int, int]:
 def _relabelled(line: Line, relabel: Callable[[Writer], Writer]) -> Line:
     """Apply ``relabel`` to the line's owners, and to whoever has reformatted it or renamed a name in it (touch-ups)."""
 
-    def of_touch_up(touch_up: TouchUp | None) -> TouchUp | None:
-        if touch_up is None:
-            return None
-        earlier = tuple(map(of_touch_up, touch_up.earlier))
-        return replace(touch_up, by=frozenset(map(relabel, touch_up.by)), earlier=earlier)
-
     added_by = frozenset(map(relabel, line.added_by))
     removed_by = frozenset(map(relabel, line.removed_by))
-    return Line(line.text, added_by, removed_by, of_touch_up(line.touch_up))
+    return Line(line.text, added_by, removed_by, line.touch_up and line.touch_up.relabelled(relabel))
