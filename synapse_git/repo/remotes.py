@@ -1,6 +1,6 @@
 """Look up a repository's remotes and their branches, as last fetched. Nothing here uses the network."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.repo import git
@@ -60,7 +60,11 @@ def counterpart(directory: str, main: str) -> RemoteBranch | None:
 
 def primary(directory: str) -> str:
     """Return ``origin``, or else the only remote, or '' if there is neither. Raises: CheckoutError."""
-    known = names(directory)
+    return primary_among(names(directory))
+
+
+def primary_among(known: Sequence[str]) -> str:
+    """Choose the `primary` remote from the remotes ``known``."""
     if _ORIGIN in known:
         return _ORIGIN
     return known[0] if len(known) == 1 else ""
@@ -75,10 +79,14 @@ def upstream(directory: str, branch: str) -> RemoteBranch | None:
 
 def parse(directory: str, name: str) -> RemoteBranch | None:
     """Split ``origin/main`` or ``refs/remotes/origin/main``. None if it names no remote. Raises: CheckoutError."""
-    short = name.removeprefix(_REMOTES)
-    for remote in sorted(names(directory), key=len, reverse=True):
-        if short.startswith(f"{remote}/"):
-            return RemoteBranch(remote, short.removeprefix(f"{remote}/"))
+    return split_ref(names(directory), _REMOTES + name.removeprefix(_REMOTES))
+
+
+def split_ref(known: Iterable[str], ref: str) -> RemoteBranch | None:
+    """Split the full name of a remote-tracking ref. Return None unless it belongs to one of the remotes ``known``."""
+    for remote in sorted(known, key=len, reverse=True):
+        if ref.startswith(f"{_REMOTES}{remote}/"):
+            return RemoteBranch(remote, ref.removeprefix(f"{_REMOTES}{remote}/"))
     return None
 
 
