@@ -7,10 +7,10 @@
 import errno
 import os
 import shlex
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Mapping
 
 from synapse_git.base import files
-from synapse_git.repo import git, project_hooks
+from synapse_git.repo import git, git_confinement, project_hooks
 
 
 def hooks_directory(root: str, env: Mapping[str, str]) -> str:
@@ -54,12 +54,8 @@ def with_settings(env: Mapping[str, str], settings: Mapping[str, str]) -> dict[s
     return _extended(env, settings.items())
 
 
-def _extended(env: Mapping[str, str], settings: Iterable[tuple[str, str]]) -> dict[str, str]:
-    extended, count = dict(env), _setting_count(env)
-    for key, value in settings:
-        extended |= {f"GIT_CONFIG_KEY_{count}": key, f"GIT_CONFIG_VALUE_{count}": value}
-        count += 1
-    return extended | {"GIT_CONFIG_COUNT": str(count)}
+def _extended(env: Mapping[str, str], settings: Collection[tuple[str, str]]) -> dict[str, str]:
+    return {**env, **git_confinement.as_variables(settings, after=_setting_count(env))}
 
 
 def _setting_count(env: Mapping[str, str]) -> int:
