@@ -4,7 +4,7 @@ import os
 import shutil
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -15,10 +15,12 @@ _ABANDONED_AFTER_S = 3600.0
 
 
 @contextmanager
-def temporary() -> Iterator[str]:
-    """Yield the path of a new folder, and remove it afterwards. Raises: OSError."""
+def temporary(contents: Mapping[str, bytes] = frozendict()) -> Iterator[str]:
+    """Yield the path of a new folder with these files by name, and remove it afterwards. Raises: OSError."""
     with tempfile.TemporaryDirectory(prefix=_PREFIX) as folder:
         Path(folder, _MARK).touch()
+        for name, content in contents.items():
+            Path(folder, name).write_bytes(content)
         yield folder
 
 

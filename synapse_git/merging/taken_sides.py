@@ -11,7 +11,6 @@ import os
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 from itertools import zip_longest
-from pathlib import Path
 from typing import NamedTuple
 
 from synapse_git.base import content_kinds, files, package_managers, repo_paths, texts
@@ -135,9 +134,7 @@ def _first_dropped_line(objects: GitObjects, *, taken: str, base: str, other: st
         if content is None or content_kinds.is_binary_to_git(content):
             return 0
         contents[name] = content
-    with scratch_folders.temporary() as scratch:
-        for name, content in contents.items():
-            Path(scratch, name).write_bytes(content)
+    with scratch_folders.temporary(contents) as scratch:
         merged = git.run(["-C", scratch, "merge-file", "--stdout", "--ours", *contents], git.scrubbed(os.environ))
     pairs = zip_longest(merged.split(b"\n"), contents["taken"].split(b"\n"))
     return next((number for number, (wanted, kept) in enumerate(pairs, 1) if wanted != kept), 0)

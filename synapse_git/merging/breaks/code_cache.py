@@ -7,7 +7,6 @@ import os
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from functools import lru_cache
-from pathlib import Path
 
 from synapse_git.base import repo_paths
 from synapse_git.base.bounded import trim
@@ -140,9 +139,7 @@ class CodeCache:
         texts = {"ours": self.text(ours), "base": self.text(base), "theirs": self.text(theirs)}
         if texts["ours"] == texts["theirs"]:
             return frozenset()
-        with scratch_folders.temporary() as scratch:
-            for name, content in texts.items():
-                Path(scratch, name).write_bytes(content)
+        with scratch_folders.temporary(texts) as scratch:
             status, merged, _ = git.ask(["-C", scratch, "merge-file", "-p", "-q", *texts], git.scrubbed(os.environ))
         declared = None if status else parsers.source(path, merged).declarations()
         counts = Counter(definition.identity for definition in (declared.definitions if declared else ()))
