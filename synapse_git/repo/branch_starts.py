@@ -105,9 +105,7 @@ class BranchStarts:
         names = self._names(start)
         if not names:
             return self._search(start, oldest)
-        found = []
-        for name in names:
-            found += self._existing(name) or self._deleted(name)
+        found = [*(self._existing(name) or self._deleted(name)) for name in names]
         return [Parent(ref, start.commit) for ref in found if not self._is_itself(ref)]
 
     def _start_by(self, move: RefMove) -> Start | None:

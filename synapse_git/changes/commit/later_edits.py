@@ -61,10 +61,8 @@ def rewritten(earlier: Texts, now: Texts) -> Iterator[tuple[int, list[int]]]:
     for hunk in line_matching.hunks(earlier, now):
         old = earlier[hunk.start : hunk.end]
         if _without_layout(b"".join(old)) != _without_layout(b"".join(hunk.new)):
-            missing = []
-            for index, text in enumerate(old, hunk.start):
-                if is_significant(text) and _without_layout(text) not in present:
-                    missing.append(index)
+            significant = ((index, text) for index, text in enumerate(old, hunk.start) if is_significant(text))
+            missing = [index for index, text in significant if _without_layout(text) not in present]
             yield hunk.start + shift + 1, missing
         shift += len(hunk.new) - len(old)
 

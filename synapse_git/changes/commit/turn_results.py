@@ -141,9 +141,7 @@ def _head_is_as_found(work: TurnWork, file: FileWork, span: TurnSpan) -> bool:
         line_matching.split(span.found.content or b""),
         line_matching.split(span.left.content or b""),
     )
-    deleted: set[int] = set()
-    for indexes in later_edits.deleted([before_turns, after_turns, *_versions(span.later)]):
-        deleted.update(indexes)
+    deleted = {*indexes for indexes in later_edits.deleted([before_turns, after_turns, *_versions(span.later)])}
     for hunk in line_matching.hunks(before_turns, head):
         missing = {index for index in range(hunk.start, hunk.end) if is_significant(before_turns[index])}
         if hunk.new or not missing or not missing <= deleted:
@@ -182,8 +180,6 @@ def _deleted(turn_lines: Sequence[Line], writes: Sequence[Write]) -> set[int]:
 
 
 def _versions(writes: Sequence[Write]) -> list[list[bytes]]:
-    versions = []
-    for write in writes:
-        if write.result and write.moved != "stash":  # a stash only puts lines aside
-            versions.append(line_matching.split(write.result.content or b""))
-    return versions
+    # A stash only puts lines aside.
+    results = (write.result for write in writes if write.result and write.moved != "stash")
+    return [line_matching.split(result.content or b"") for result in results]

@@ -66,10 +66,8 @@ def _missing_names(source: Cut, destination: Cut) -> Iterator[Dependency]:
         return
     # If the files of a package see each other's names, only the old file's imports can be missing in the new one.
     has_packages = FAMILIES[parsers.family(source.path)].is_package_scoped
-    names = set()
-    for definition in before.definitions:
-        if not definition.owner and (definition.is_import or not has_packages):
-            names.add(definition.name)
+    top_level = (definition for definition in before.definitions if not definition.owner)
+    names = {definition.name for definition in top_level if definition.is_import or not has_packages}
     names.difference_update(definition.name for definition in after.definitions if not definition.owner)
     for use in result.source.uses(names):
         index = result.indexes[use.row]

@@ -35,10 +35,8 @@ def find_dependencies(cuts: Sequence[Cut]) -> Iterator[Dependency]:
 
 def declarers(manifest: Cut, package: str) -> tuple[Writers, Writers]:
     """Return who has changed the lines that name ``package``: the kept writers, and the left-out writers."""
-    naming = []
-    for index, line in enumerate(manifest.lines):
-        if package in lock_entries.names_in([line.text.decode(errors="replace")]):
-            naming.append(index)
+    decoded = (line.text.decode(errors="replace") for line in manifest.lines)
+    naming = [index for index, text in enumerate(decoded) if package in lock_entries.names_in([text])]
     sides = manifest.sides(naming)
     # The name may be in an unchanged heading above the changed lines. Then use the writers of the whole manifest.
     return sides if any(sides) else manifest.sides(range(len(manifest.lines)))

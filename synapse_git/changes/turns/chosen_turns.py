@@ -77,10 +77,8 @@ class TurnWork(Work):
 
     def chosen_entries(self) -> list[Stored]:
         """Return the changes that the chosen turns made in this checkout, oldest first."""
-        entries = []
-        for turn in self._turns:
-            if turn.number in self.numbers:
-                entries += review.entries_of(self.store, self.agent, turn.start, turn.end)
+        chosen = (turn for turn in self._turns if turn.number in self.numbers)
+        entries = [*review.entries_of(self.store, self.agent, turn.start, turn.end) for turn in chosen]
         return [stored for stored in entries if stored.worktree == self.worktree]
 
     def replay(self, path: str) -> list[Line] | None:

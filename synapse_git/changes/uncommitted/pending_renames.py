@@ -46,11 +46,8 @@ def _is_by_another(line: Line, touch_up: TouchUp, chosen: Chosen) -> bool:
 
 
 def _renames_by_others(lines: Sequence[Line], chosen: Chosen) -> list[TouchUp]:
-    found = []
-    for line, touch_up in line_owners.touch_ups(lines):
-        if _is_by_another(line, touch_up, chosen) and touch_up.renames():
-            found.append(touch_up)
-    return found
+    touch_ups = line_owners.touch_ups(lines)
+    return [touch_up for line, touch_up in touch_ups if _is_by_another(line, touch_up, chosen) and touch_up.renames()]
 
 
 def _pending(touch_ups: Sequence[TouchUp], files: Sequence[OtherFile]) -> set[Swap]:

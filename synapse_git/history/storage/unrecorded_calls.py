@@ -25,11 +25,8 @@ class _CallEnd(msgspec.Struct):
 def pending_since(store: Store) -> float | None:
     """Return the earliest end time among the calls that have ended but are still being recorded, or None."""
     decoder = msgspec.msgpack.Decoder(_CallEnd)
-    ends = []
-    for raw in store.facts(OPEN_CALL).values():
-        if ended := store.decode(decoder.decode, raw).ended:
-            ends.append(ended)
-    return min(ends, default=None)
+    calls = (store.decode(decoder.decode, raw) for raw in store.facts(OPEN_CALL).values())
+    return min((call.ended for call in calls if call.ended), default=None)
 
 
 def note_failure(store: Store, agent: str, at: float) -> None:

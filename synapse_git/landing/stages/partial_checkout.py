@@ -50,10 +50,8 @@ def restore(steps: Steps, root: str, changes: Mapping[str, str], commits: Sequen
 
     ``changes`` maps each path to Git's status letter. Return false if Git fails.
     """
-    written = []
-    for path in uncommitted_files.blocking(root, changes):
-        if path in changes and _is_written_by_git(root, path, commits):
-            written.append(path)
+    in_the_way = uncommitted_files.blocking(root, changes)
+    written = [path for path in in_the_way if path in changes and _is_written_by_git(root, path, commits)]
     # Delete these files first, to free space in case the disk is full.
     for path in written:
         with suppress(OSError):

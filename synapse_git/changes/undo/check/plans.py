@@ -106,10 +106,7 @@ def check(work: Work, choice: Choice, draft: Draft) -> Plan:
         # If a change that may be the user's blocks the undo, list all such changes in the refusal.
         obstacles += doubts.blocking(obstacles, left)
 
-    corrections: list[LineRange] = []
-    for part in draft.parts:
-        if part.path in draft.steps:
-            corrections += part.corrections
+    corrections = [*part.corrections for part in draft.parts if part.path in draft.steps]
     return Plan(
         choice=choice,
         steps=[_with_places(step, draft) for step in draft.steps.values()],
@@ -174,11 +171,8 @@ def _restored_from_before_turns(choice: Choice, draft: Draft) -> set[str]:
 
 def _unparsable(draft: Draft) -> list[str]:
     """Return the paths whose syntax the undo would break. A version that a file once had (``is_earlier``) is exempt."""
-    paths = []
-    for cut in draft.cuts.values():
-        if cut.paths.result in draft.steps and not cut.is_earlier and breaks_syntax(cut):
-            paths.append(cut.paths.result)
-    return sorted(paths)
+    written = (cut for cut in draft.cuts.values() if cut.paths.result in draft.steps)
+    return sorted(cut.paths.result for cut in written if not cut.is_earlier and breaks_syntax(cut))
 
 
 def _trails_to_unstage(choice: Choice, draft: Draft) -> dict[str, Trail]:

@@ -127,9 +127,8 @@ def _is_fully_chosen(file: FileOffers, chosen: Sequence[Offer], request: UndoReq
 
 def _by_id(files: Sequence[FileOffers], ids: Collection[str]) -> list[Offer]:
     """Return the offers with these ids. Raises: UsageError, if an id is outdated."""
-    chosen = []
-    for file in files:
-        chosen += [offer for offer in file.offers if offer.id in ids]
+    offers = [*file.offers for file in files]
+    chosen = [offer for offer in offers if offer.id in ids]
     if len(chosen) < len(ids):
         raise UsageError("a file has changed since the questions began. Nothing was undone. Run the command again")
     return chosen

@@ -62,9 +62,8 @@ def find(
     # Drop the candidates that would undo only half of a move or rename. A dropped file may be the other end of another
     # move, so repeat until none is dropped.
     while True:
-        staying: set[bytes] = set()
-        for path in choice.trails.keys() - candidates.keys():
-            staying |= others_code(finder.files.get(path), choice.strip)
+        other_paths = choice.trails.keys() - candidates.keys()
+        staying = {*others_code(finder.files.get(path), choice.strip) for path in other_paths}
         # An earlier version may have a line of Ana's that is in no file now. That is Ben's doing if the file is
         # undisturbed. It is also his doing if all of his files go back, and Ana has not been undone herself.
         trusted = set(undisturbed)

@@ -18,10 +18,8 @@ from synapse_git.repo import refs
 
 def done(work: Work, writes: Sequence[FileWrite], plan: Plan) -> list[Done]:
     """Describe each file after the undo. ``writes`` are the writes that succeeded."""
-    files = []
-    for write in sorted(writes, key=lambda write: write.step.path):
-        files.append(_done(plan, write, _result(work, write.step.path), _writers(work, write.step.path)))
-    return files
+    by_path = sorted(writes, key=lambda write: write.step.path)
+    return [_done(plan, write, _result(work, write.step.path), _writers(work, write.step.path)) for write in by_path]
 
 
 def preview(work: Work, writes: Sequence[FileWrite], plan: Plan) -> Preview:
