@@ -40,7 +40,5 @@ def note_failure(store: Store, agent: str, at: float) -> None:
 def has_failed(store: Store, turn: Turn) -> bool:
     """Return true if a call in this turn could not be recorded. Its changes may then be attributed to the user."""
     decoder = msgspec.msgpack.Decoder(float)
-    for raw in store.facts_with_prefix(_FAILED_CALL, f"{turn.agent}{SUBAGENT}"):
-        if turn.start <= store.decode(decoder.decode, raw) < turn.end:
-            return True
-    return False
+    failed = store.facts_with_prefix(_FAILED_CALL, f"{turn.agent}{SUBAGENT}")
+    return any(turn.start <= store.decode(decoder.decode, raw) < turn.end for raw in failed)

@@ -140,10 +140,8 @@ class FileOffers:
 
         For example, the writer added `limit = 30`, and Ben has made it `limit = 25`.
         """
-        for line in self._lines:
-            if line.added_by and not self._strip(line.added_by) and self._strip(line.removed_by):
-                return True
-        return False
+        added = (line for line in self._lines if line.added_by and not self._strip(line.added_by))
+        return any(self._strip(line.removed_by) for line in added)
 
     def texts_of_changes(self) -> Iterator[tuple[Offer, Sequence[bytes], Sequence[bytes]]]:
         """Yield each offer that changes text, with the lines that the change removed and the lines that it added."""
