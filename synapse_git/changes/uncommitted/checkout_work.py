@@ -17,6 +17,7 @@ import glob
 import os
 import stat
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from functools import cache, cached_property, partial
 from itertools import groupby
@@ -167,39 +168,28 @@ class OwnLines(NamedTuple):
     is_earlier: bool = False
 
 
+@dataclass(eq=False, repr=False)
 class FileWork:
     """A file that differs from HEAD, with the owners of its changes.
 
-    Args:
+    Attributes:
         mode: the mode that Git would record, or 0 if the file is deleted.
         load: returns the content of a blob in the edit history.
-        deleted: returns the checkout's deleted text files.
-        filtered: returns the paths that have a clean filter.
-        removed: returns the lines of HEAD that were removed from each changed file, by path.
-        other_files: returns all changed files, like `Work.other_files`.
+        _deleted: returns the checkout's deleted text files.
+        _filtered: returns the paths that have a clean filter.
+        _removed: returns the lines of HEAD that were removed from each changed file, by path.
+        _other_files: returns all changed files, like `Work.other_files`.
     """
 
-    def __init__(
-        self,
-        path: str,
-        state: FileState,
-        mode: int,
-        load: Callable[[str], bytes | None],
-        deleted: Callable[[], Sequence[Origin]],
-        filtered: Callable[[], Collection[str]],
-        removed: Callable[[], dict[str, list[Line]]],
-        other_files: OtherFiles,
-        lock_versions: LockVersions | None = None,
-    ) -> None:
-        self.path = path
-        self.state = state
-        self.mode = mode
-        self.load = load
-        self._deleted = deleted
-        self._filtered = filtered
-        self._removed = removed
-        self._other_files = other_files
-        self._lock_versions = lock_versions
+    path: str
+    state: FileState
+    mode: int
+    load: Callable[[str], bytes | None]
+    _deleted: Callable[[], Sequence[Origin]]
+    _filtered: Callable[[], Collection[str]]
+    _removed: Callable[[], dict[str, list[Line]]]
+    _other_files: OtherFiles
+    _lock_versions: LockVersions | None = None
 
     @cached_property
     def base(self) -> TreeEntry | None:

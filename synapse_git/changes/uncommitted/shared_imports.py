@@ -18,6 +18,7 @@ This module does no I/O.
 
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence, Set
+from dataclasses import dataclass
 from itertools import takewhile
 from typing import NamedTuple
 
@@ -126,22 +127,15 @@ class _Result(NamedTuple):
     unbound: Mapping[bytes, Sequence[Line]]
 
 
+@dataclass
 class _Division:
     """The state for separating the changed import statements of one file."""
 
-    def __init__(
-        self,
-        path: str,
-        lines: Sequence[Line],
-        statements: Sequence[ChangedImport],
-        staying: OwnerFilter,
-        files: OtherFiles,
-    ) -> None:
-        self._lines = lines
-        self._statements = statements
-        self._path = path
-        self._staying = staying
-        self._files = files
+    _path: str
+    _lines: Sequence[Line]
+    _statements: Sequence[ChangedImport]
+    _staying: OwnerFilter
+    _files: OtherFiles
 
     def reordered(self, needed: _Needed) -> Sequence[Line]:
         """Return the lines, reordered so that the staying writers' entries and the ``needed`` entries come first."""
