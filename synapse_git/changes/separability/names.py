@@ -133,7 +133,7 @@ class _Family:
         self._replaced = {cut.path: _replaced_words(cut) for cut in cuts}
         self._suspects = set[str]().union(*self._at_risk_words.values(), *self._replaced.values())
         self._mentions: dict[int, dict[str, list[Mention]]] = {}
-        self._lost_members: dict[str, _Lost | None] = {}
+        self._lost_member = cache(self._find_lost_member)
         self._suppliers_of = cache(self._find_suppliers)
         self._by_module = defaultdict[str, list[Cut]](list)
         self._by_directory = defaultdict[str, list[Cut]](list)
@@ -306,13 +306,8 @@ class _Family:
         inside = [other for other in self._by_directory[use.module] if other is not cut]
         return self._lost_in([*modules, *inside], use.name, (Role.OFFERS,)) or self._lost_at_top(modules, use.name)
 
-    def _lost_member(self, name: str) -> _Lost | None:
-        """Return a lost member called ``name`` in any file. The answer is the same for every use, so it is cached."""
-        if name not in self._lost_members:
-            self._lost_members[name] = self._find_lost_member(name)
-        return self._lost_members[name]
-
     def _find_lost_member(self, name: str) -> _Lost | None:
+        """Return a lost member called ``name`` in any file. The answer is the same for every use."""
         lost = self._lost_in(self._cuts, name, (Role.OFFERS,))
         if lost is None or not lost.is_in_whole:
             return lost

@@ -8,6 +8,7 @@ has just changed and has no writer yet.
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cache
 
 from msgspec.structs import replace
 
@@ -84,7 +85,7 @@ class MovedOwners:
         self._store = store
         self._worktree = worktree
         self._drafts = {draft.path: draft for draft in drafts}
-        self._files: dict[str, _EditedFile] = {}
+        self._file = cache(self._load)
         self._changed: set[str] = set()
         # How many lines `paste` has placed, by their owners and their fingerprint (the text without layout).
         self._placed = Counter[tuple[Writers, bytes]]()
@@ -228,10 +229,8 @@ class MovedOwners:
             hunks.append(replace(hunk, added=tuple(unplaced)))
         return hunks
 
-    def _file(self, path: str) -> _EditedFile:
-        if path not in self._files:
-            self._files[path] = _EditedFile(list(self._read(path) or ()))
-        return self._files[path]
+    def _load(self, path: str) -> _EditedFile:
+        return _EditedFile(list(self._read(path) or ()))
 
     def _read(self, path: str) -> list[Line] | None:
         state = self._store.file(self._worktree, path)
