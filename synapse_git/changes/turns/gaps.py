@@ -17,7 +17,7 @@ from synapse_git.changes.turns.chosen_turns import TurnWork, turn_number
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions, VersionRef
 from synapse_git.changes.uncommitted.checkout_work import FileWork, matches, written_by
 from synapse_git.history.lines import line_matching
-from synapse_git.history.lines.line_matching import fingerprint, is_significant
+from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.writers import NOBODY, Writers
 from synapse_git.history.storage.store import Stored
 from synapse_git.repo import refs
@@ -172,7 +172,7 @@ class _Search:
 
     def _fingerprint_counts(self, version: VersionRef) -> Counter[bytes]:
         lines = line_matching.split((self._versions.load(version) or MISSING).content or b"")
-        return Counter(map(fingerprint, filter(is_significant, lines)))
+        return line_matching.count_code(lines)
 
     @cached_property
     def _files(self) -> list[FileWork]:

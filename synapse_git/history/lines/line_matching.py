@@ -14,6 +14,7 @@ other. The history needs to know that, to keep track of who owns a line. So thes
 import io
 import re
 from bisect import bisect_right
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import accumulate, pairwise
 from typing import NamedTuple
@@ -108,6 +109,11 @@ def opens_list(line: bytes) -> bool:
 def unwrapped(text: bytes) -> bytes:
     """Return the `fingerprint` without the parentheses and backslashes that a formatter adds when it wraps a line."""
     return fingerprint(text).translate(None, _WRAPPING)
+
+
+def count_code(lines: Iterable[bytes]) -> Counter[bytes]:
+    """Count the lines by their `fingerprint`. Blank lines and lone brackets are left out."""
+    return Counter(map(fingerprint, filter(is_significant, lines)))
 
 
 def is_significant(line: bytes) -> bool:

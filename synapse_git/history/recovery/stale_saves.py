@@ -12,7 +12,7 @@ from enum import Enum, auto
 from synapse_git.base import content_kinds
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_matching
-from synapse_git.history.lines.line_matching import Hunk, fingerprint, is_significant
+from synapse_git.history.lines.line_matching import Hunk, count_code
 from synapse_git.history.storage.records import Copy, Entry
 from synapse_git.history.storage.store import Store, Stored
 
@@ -61,12 +61,12 @@ def places(store: Store, entry: Entry) -> dict[Correction, list[int]]:
     growth = 0
     for start, end, new in line_matching.hunks(before, after):
         number = start + growth + 1
-        takes_lines = bool(_significant_lines(before[start:end]) & dropped)
-        if takes_lines and _significant_lines(new):
+        takes_lines = bool(count_code(before[start:end]) & dropped)
+        if takes_lines and count_code(new):
             numbers[Correction.REPLACED].append(number)
         elif takes_lines:
             numbers[Correction.REMOVED].append(number)
-        elif _significant_lines(new) & restored:
+        elif count_code(new) & restored:
             numbers[Correction.PUT_BACK].append(number)
         growth += len(new) - (end - start)
     return dict(numbers)
@@ -76,7 +76,7 @@ def _changes_other_places(entry: Entry, before: Sequence[bytes], hunks: Iterable
     """Return true if the save does more than remove, replace or restore lines that agents had changed."""
     dropped, restored = _reverted_agent_lines(entry)
     for hunk in hunks:
-        old, new = _significant_lines(before[hunk.start : hunk.end]), _significant_lines(hunk.new)
+        old, new = count_code(before[hunk.start : hunk.end]), count_code(hunk.new)
         is_replacement = bool(old & dropped) and not new & restored
         # The hunk removes a line that no agent had added, or adds a line that neither restores nor replaces an agent's
         # change.
@@ -110,12 +110,12 @@ def _reverts_whole_write(store: Store, save: Entry, write: Entry) -> bool:
     if earlier is None or written is None:
         return True
     before, after = (
-        _significant_lines(_lines(store, save.before) or ()),
-        _significant_lines(_lines(store, save.after) or ()),
+        count_code(_lines(store, save.before) or ()),
+        count_code(_lines(store, save.after) or ()),
     )
     added, removed = (
-        _significant_lines(written) - _significant_lines(earlier),
-        _significant_lines(earlier) - _significant_lines(written),
+        count_code(written) - count_code(earlier),
+        count_code(earlier) - count_code(written),
     )
     return bool(added or removed) and added <= before - after and removed <= after - before
 
@@ -129,7 +129,7 @@ def _agents_changes(store: Store, save: Entry) -> tuple[Counter[bytes], Counter[
             added.append(line.text)
         elif any(writer.agents for writer in line.removed_by):
             removed.append(line.text)
-    return _significant_lines(added), _significant_lines(removed)
+    return count_code(added), count_code(removed)
 
 
 def _reverted_agent_lines(entry: Entry) -> tuple[Counter[bytes], Counter[bytes]]:
@@ -140,11 +140,6 @@ def _reverted_agent_lines(entry: Entry) -> tuple[Counter[bytes], Counter[bytes]]
             dropped.update(hunk.added)
             restored.update(hunk.removed)
     return dropped, restored
-
-
-def _significant_lines(texts: Iterable[bytes]) -> Counter[bytes]:
-    """Count the lines by their text without formatting. Blank lines and lone brackets are left out."""
-    return Counter(map(fingerprint, filter(is_significant, texts)))
 
 
 def _lines(store: Store, copy: Copy | None) -> list[bytes] | None:

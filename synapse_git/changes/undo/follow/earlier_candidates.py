@@ -22,7 +22,7 @@ Start at `EarlierCandidates.before_last_writes`. It works on three kinds of valu
 """
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.changes.plumbing import index
@@ -35,6 +35,7 @@ from synapse_git.changes.undo.model import hunks, steps
 from synapse_git.changes.undo.model.parts import EarlierVersion
 from synapse_git.changes.undo.model.steps import TimeSpan
 from synapse_git.history.lines import line_matching, line_owners
+from synapse_git.history.lines.line_matching import count_code
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Writers, names
 from synapse_git.history.storage.file_owners import Owned
@@ -224,17 +225,17 @@ def _was_adopted(file: FileWork, first: Entry, candidate: EarlierCandidate, stri
     # Ana added `check()` before `first`, and Ben has adopted her changes. The line is now his and must go, but the
     # earlier version has it.
     has_lost_owner = not owners_then.issubset(names(file.owned.owners))
-    own = _code(line.text for line in lines if line.added_by and not line.removed_by and not strip(line.added_by))
+    own = count_code(line.text for line in lines if line.added_by and not line.removed_by and not strip(line.added_by))
     return has_lost_owner and bool(only_in_earlier & own.keys())
 
 
 def _removed_by_others_since(first: Entry, lines: Sequence[Line], strip: OwnerFilter) -> set[bytes]:
     """Return the lines of HEAD whose removal is somebody else's now, and that the file still had before ``first``."""
-    removed = _code(line.text for line in lines if strip(line.removed_by) and not line.added_by)
+    removed = count_code(line.text for line in lines if strip(line.removed_by) and not line.added_by)
     # The entry stores its line owners as runs of lines. Only a run of removed lines has `texts`.
     for run in (first.ownership and first.ownership.runs) or ():
         if not run.added_by:
-            removed -= _code(run.texts)
+            removed -= count_code(run.texts)
     return set(removed)
 
 
@@ -250,7 +251,7 @@ def others_code(file: FileWork | None, strip: OwnerFilter) -> set[bytes]:
     if file is None or not file.owned.lines:
         return set()
     rest = hunks.remainder(file.owned.lines, strip)
-    return set(_code(line.text for line in rest.lines if line.added_by and not line.removed_by))
+    return set(count_code(line.text for line in rest.lines if line.added_by and not line.removed_by))
 
 
 def code_of(content: bytes | None) -> Counter[bytes]:
@@ -259,8 +260,4 @@ def code_of(content: bytes | None) -> Counter[bytes]:
     >>> code_of(b"x = 1\n\n    x=1\n}\n")
     Counter({b'x=1': 2})
     """
-    return _code(line_matching.split(content or b""))
-
-
-def _code(texts: Iterable[bytes]) -> Counter[bytes]:
-    return Counter(map(line_matching.fingerprint, filter(line_matching.is_significant, texts)))
+    return count_code(line_matching.split(content or b""))
