@@ -12,7 +12,6 @@ from collections.abc import Collection, Iterable, Sequence
 from itertools import islice, takewhile
 from typing import NamedTuple
 
-from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.uncommitted.other_files import OtherFile, OtherFiles
 from synapse_git.changes.uncommitted.separation import KeptLines
 from synapse_git.history.lines import line_matching, line_owners
@@ -136,9 +135,7 @@ class LockVersions(NamedTuple):
         return line_matching.split(content.replace(b"\r\n", b"\n") if state.stored else content)
 
     def _content(self, copy: Copy) -> bytes:
-        if not copy.blob or copy.outdated or copy.size > HISTORY_MAX_FILE_BYTES:
-            return b""
-        return self.store.blobs.get(copy.blob) or b""
+        return b"" if copy.outdated else self.store.content_of(copy)
 
     def _entries(self, path: str) -> list[Entry]:
         """List the file's changes, newest first."""

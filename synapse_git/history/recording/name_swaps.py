@@ -13,7 +13,7 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_touch_ups
 from synapse_git.history.lines.line_touch_ups import JudgeSwap, Swap
 from synapse_git.history.lines.writers import Writer
-from synapse_git.history.storage.records import Copy, Entry
+from synapse_git.history.storage.records import Entry
 from synapse_git.history.storage.store import Store, Stored
 from synapse_git.repo.git_objects import GitObjects
 
@@ -66,23 +66,18 @@ class RenamedNames:
         for stored in self._store.recent_entries(self._worktree, after=since, among_last=_MAX_ENTRIES):
             # ``undone`` is set in an entry that an undo made.
             if wanted(stored) and not (stored.entry.ignored or stored.entry.undone):
-                changes.append((self._before(stored.entry), self._content(stored.entry.after)))
+                changes.append((self._before(stored.entry), self._store.content_of(stored.entry.after)))
         return changes
 
     def _before(self, entry: Entry) -> bytes:
         if entry.before:
-            return self._content(entry.before)
+            return self._store.content_of(entry.before)
         # The file equalled HEAD's version before. ``at_head`` has that version's mode and blob id, separated by a
         # space.
         blob = (entry.at_head or "").partition(" ")[2]
         if not blob:
             return b""
         return self._objects.read(blob, HISTORY_MAX_FILE_BYTES) or b""
-
-    def _content(self, copy: Copy) -> bytes:
-        if not copy.blob or copy.size > HISTORY_MAX_FILE_BYTES:
-            return b""
-        return self._store.blobs.get(copy.blob) or b""
 
 
 def _is_in(swap: Swap, changes: Iterable[tuple[bytes, bytes]]) -> bool:

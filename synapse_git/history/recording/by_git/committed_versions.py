@@ -8,11 +8,9 @@ writes.
 
 from collections.abc import Iterable
 
-from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_owners import FRESH, Undone
 from synapse_git.history.recording.drafts import Draft
-from synapse_git.history.storage.records import Copy
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import refs
 
@@ -48,14 +46,8 @@ def _removals(store: Store, worktree: int, path: str) -> list[Undone]:
         # The file equalled HEAD's version before this write.
         if entry.before is None:
             break
-        before = _lines(store, entry.before)
-        for hunk in line_matching.hunks(before, _lines(store, entry.after)):
+        before = line_matching.split(store.content_of(entry.before))
+        for hunk in line_matching.hunks(before, line_matching.split(store.content_of(entry.after))):
             removed = tuple(map(line_matching.fingerprint, before[hunk.start : hunk.end]))
             removals.append(Undone(frozenset({entry.writer}), removed=removed))
     return removals
-
-
-def _lines(store: Store, copy: Copy) -> list[bytes]:
-    if not copy.blob or copy.size > HISTORY_MAX_FILE_BYTES:
-        return []
-    return line_matching.split(store.blobs.get(copy.blob) or b"")
