@@ -8,7 +8,6 @@ from collections.abc import Callable, Sequence
 from contextlib import closing
 from typing import NamedTuple
 
-from synapse_git.base import repo_paths
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns import whereabouts
@@ -21,7 +20,7 @@ from synapse_git.landing import selection
 from synapse_git.landing.model import branches
 from synapse_git.landing.model.branches import Branch
 from synapse_git.merging import merged_branches
-from synapse_git.repo import ancestry, bases, checkout, refs
+from synapse_git.repo import ancestry, bases, checkout, git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects, TreeEntry
 
@@ -142,4 +141,4 @@ def _committed_paths(tree: WorkingTree, base: str, commit: str) -> list[str]:
     if base:
         return tree.between(base, commit)
     listed = index.run(tree.root, ["ls-tree", "-r", "-z", "--name-only", commit], {}) if commit else b""
-    return [repo_paths.from_bytes(path) for path in listed.split(b"\0")[:-1]]
+    return git.fields(listed)

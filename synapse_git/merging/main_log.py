@@ -3,7 +3,6 @@
 from collections import defaultdict
 from contextlib import suppress
 
-from synapse_git.base import repo_paths
 from synapse_git.repo import commit_lists, commit_logs, git, uncommitted
 from synapse_git.repo.commit_logs import CommitDiff, DiffEntry
 
@@ -81,5 +80,5 @@ def diff(common_dir: str, old: str, new: str) -> list[DiffEntry]:
 
 def _diff(common_dir: str, *arguments: str) -> list[DiffEntry]:
     printed = uncommitted.ask(common_dir, ["diff-tree", *commit_logs.RAW_DIFF, *arguments, "--"])
-    fields = map(repo_paths.from_bytes, printed.split(b"\0")[:-1])
+    fields = iter(git.fields(printed))
     return [DiffEntry.parse(facts, fields) for facts in fields]

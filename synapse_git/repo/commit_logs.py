@@ -8,7 +8,6 @@ import os
 from collections.abc import Iterator, Sequence
 from typing import Literal, NamedTuple, Unpack
 
-from synapse_git.base import repo_paths
 from synapse_git.repo import git
 lazy from synapse_git.repo import commit_lists
 lazy from synapse_git.repo.commit_lists import Commit, Walk
@@ -128,7 +127,7 @@ def diffs(repository: git.Repository, *revisions: str, **walk: Unpack[Walk]) -> 
     """
     merges = "first-parent" if walk.get("first_parent") else "separate"
     options = ["--format=%H %P", f"--diff-merges={merges}", "--no-renames", *RAW_DIFF]
-    fields = _fields(_log(repository, options, revisions, walk))
+    fields = iter(git.fields(_log(repository, options, revisions, walk)))
     commits: list[CommitDiff] = []
     for field in fields:
         if field.lstrip().startswith(":"):
@@ -145,7 +144,7 @@ def written_blobs(repository: git.Repository, *revisions: str, **walk: Unpack[Wa
     A merge is compared with each of its parents.
     """
     options = ["--format=", "--diff-merges=separate", "--no-renames", *RAW_DIFF]
-    fields = _fields(_log(repository, options, revisions, walk))
+    fields = iter(git.fields(_log(repository, options, revisions, walk)))
     versions = set()
     for field in fields:
         if field.lstrip().startswith(":"):
@@ -157,7 +156,3 @@ def written_blobs(repository: git.Repository, *revisions: str, **walk: Unpack[Wa
 def _log(repository: git.Repository, options: Sequence[str], revisions: Sequence[str], walk: Walk) -> bytes:
     process = git.start(repository, *git.LOG, *options, *commit_lists.arguments(revisions, walk))
     return process.result(commit_lists.statuses(walk))
-
-
-def _fields(printed: bytes) -> Iterator[str]:
-    return map(repo_paths.from_bytes, printed.split(b"\0")[:-1])

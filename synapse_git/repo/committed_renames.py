@@ -2,7 +2,6 @@
 
 from functools import cache
 
-from synapse_git.base import repo_paths
 from synapse_git.repo import git, partial_clones, uncommitted
 from synapse_git.repo.git_objects import GitObjects
 
@@ -43,6 +42,5 @@ class CommittedRenames:
 
     def _read_renames(self, *command: str) -> list[tuple[str, str]]:
         """Run the Git command, and return the old and new path of each rename that it lists."""
-        fields = uncommitted.ask(self._root, [*command, *_ONLY_RENAMES, "--"]).split(b"\0")
-        paths = [repo_paths.from_bytes(field) for field in fields if field]
-        return list(zip(paths[1::3], paths[2::3], strict=True))
+        fields = git.fields(uncommitted.ask(self._root, [*command, *_ONLY_RENAMES, "--"]))
+        return list(zip(fields[1::3], fields[2::3], strict=True))

@@ -18,7 +18,7 @@ from functools import partial
 from typing import IO, NamedTuple
 lazy import tempfile
 
-from synapse_git.base import layout
+from synapse_git.base import layout, repo_paths
 from synapse_git.base.constants import GIT_TIMEOUT_SECONDS
 from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import no_hooks
@@ -329,6 +329,15 @@ def lines(printed: str) -> list[str]:
     ['refs/heads/a\x85b', 'refs/heads/c']
     """
     return [line for line in printed.split("\n") if line]
+
+
+def fields(printed: bytes) -> list[str]:
+    r"""Split the output of a command with ``-z``, and decode each field as a repository's path.
+
+    >>> fields(b"a.py\0docs/b.md\0")
+    ['a.py', 'docs/b.md']
+    """
+    return repo_paths.from_bytes(printed).split("\0")[:-1]
 
 
 def commit_id(directory: str, revision: str) -> str:

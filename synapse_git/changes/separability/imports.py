@@ -4,12 +4,11 @@ Each import is resolved in three versions of the project: the "base" without any
 and the "result" with only the changes that stay. A `Cut` has these versions of one changed file.
 """
 
-import os
 import posixpath
 from collections.abc import Callable, Iterable, Sequence
 from functools import cache
 
-from synapse_git.base import files, repo_paths
+from synapse_git.base import files
 from synapse_git.changes.separability.cuts import Cut, CutVersion
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.languages import parsers
@@ -82,9 +81,8 @@ class _Disk:
 
     def _list(self) -> set[str]:
         """Return the paths of all files that Git does not ignore. Build output must not stand in for its source."""
-        arguments = ["-C", self._tree.root, "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
-        printed = git.run(arguments, git.scrubbed(os.environ))
-        return set(repo_paths.from_bytes(printed).split("\0")[:-1])
+        listing = git.start(self._tree.root, "ls-files", "-z", "--cached", "--others", "--exclude-standard")
+        return set(git.fields(listing.result()))
 
 
 class _CutFiles:

@@ -7,12 +7,11 @@ not need the agent's commit, which an amend, a rebase or a squash may have repla
 
 from functools import cached_property
 
-from synapse_git.base import repo_paths
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import MAX_HEAD_MOVES, FileStep, FileVersions, VersionRef
 from synapse_git.changes.uncommitted.checkout_work import Work
 from synapse_git.changes.undo.model.steps import present_version
-from synapse_git.repo import commit_lists, refs
+from synapse_git.repo import commit_lists, git, refs
 
 
 class ChangedFiles:
@@ -72,4 +71,4 @@ class ChangedFiles:
         if self.base == self._head:
             return []
         printed = index.run(self._work.tree.root, ["diff-tree", "-r", "--name-only", "-z", self.base, self._head], {})
-        return [repo_paths.from_bytes(field) for field in printed.split(b"\0") if field]
+        return git.fields(printed)

@@ -15,7 +15,7 @@ nobody else has changed the path since. A version whose ``mode`` is 0 stands for
 from collections.abc import Mapping
 from functools import cache, cached_property
 
-from synapse_git.base import content_kinds, repo_paths
+from synapse_git.base import content_kinds
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions
@@ -26,7 +26,7 @@ from synapse_git.changes.undo.model.steps import present_version
 from synapse_git.history.lines import line_matching, line_owners, same_file
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.recording.checkout.reading import has_content
-from synapse_git.repo import refs
+from synapse_git.repo import git, refs
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 # How many changed files to try, at most, as the origin of an entry that matches none of their versions in HEAD.
@@ -55,7 +55,7 @@ class MovedEntries:
         self._paths = {*targets, *(path for path, trail in trails.items() if trail.is_round_trip)}
         # After `git mv a.py tmp.py && mv tmp.py b.py` in one tool call, the history never saw tmp.py. The index still
         # has it, so also check all entries whose files are missing.
-        without_file = map(repo_paths.from_bytes, real.git("ls-files", "--deleted", "-z").split(b"\0")[:-1])
+        without_file = git.fields(real.git("ls-files", "--deleted", "-z"))
         self._staged = real.entries({*self._paths, *without_file})
 
     def is_in_place(self, path: str) -> bool:

@@ -23,7 +23,6 @@ from msgspec.structs import replace
 
 from synapse_git.agents import agent_names
 from synapse_git.agents.actor import Actor
-from synapse_git.base import repo_paths
 from synapse_git.history.lines import line_order, line_owners, same_file
 from synapse_git.history.lines.line_matching import equal_pairs, fingerprint, is_significant
 from synapse_git.history.lines.line_owners import FRESH, Undone
@@ -445,8 +444,7 @@ def _modified(root: str, stash: StashCommit) -> list[str]:
     """Return the paths that the stash entry modifies, without those that it adds or deletes."""
     options = ("-r", "-z", "--name-only", "--no-renames", "--diff-filter=M")
     with suppress(git.GitFailed):  # a partial clone may lack a tree
-        printed = uncommitted.ask(root, ["diff-tree", *options, stash.parent, stash.id, "--"])
-        return [*map(repo_paths.from_bytes, printed.split(b"\0")[:-1])]
+        return git.fields(uncommitted.ask(root, ["diff-tree", *options, stash.parent, stash.id, "--"]))
     return []
 
 

@@ -8,9 +8,8 @@ import re
 import time
 from typing import NamedTuple
 
-from synapse_git.base import repo_paths
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
-from synapse_git.repo import uncommitted
+from synapse_git.repo import git, uncommitted
 from synapse_git.repo.git_objects import GitObjects, TreeEntry
 
 MAX_STASHES = 20
@@ -54,7 +53,7 @@ def changed_paths(tree: WorkingTree, commit: StashCommit) -> list[str]:
     paths = tree.between(commit.parent, commit.id)
     if commit.untracked:
         listed = uncommitted.ask(tree.root, ["ls-tree", "-r", "-z", "--name-only", commit.untracked])
-        paths += map(repo_paths.from_bytes, listed.split(b"\0")[:-1])
+        paths += git.fields(listed)
     return paths
 
 
