@@ -140,10 +140,8 @@ class _Search:
         replaced = starts.made - self._ids
         originals = _listed(common_dir, *replaced, ancestors=False) if replaced else []
         made = {commit.identity for commit in originals}
-        self._candidates = []
-        for commit in commits:
-            if commit.id not in starts.made and commit.identity not in made:
-                self._candidates.append(commit)
+        not_made_here = (commit for commit in commits if commit.id not in starts.made)
+        self._candidates = [commit for commit in not_made_here if commit.identity not in made]
         self._unmerged_by_tip: dict[str, list[UnmergedCommit]] = {base: [], "": []}
         self.held_by = cache(self._held_by)
 

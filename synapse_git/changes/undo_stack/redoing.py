@@ -112,12 +112,9 @@ def _unstaged(work: Work, undo: StandingUndo, writes: Sequence[_Write]) -> list[
         return []
     with index.private_copy(work.tree) as private:
         staged = private.entries(sorted(marked))
-    paths = []
-    for version, _, target in writes:
-        # Leave out a file that neither exists nor is in the index, because `git add` would fail for it.
-        if version.path in marked and (target.mode or version.path in staged):
-            paths.append(version.path)
-    return sorted(paths)
+    # Leave out a file that neither exists nor is in the index, because `git add` would fail for it.
+    addable = (version.path for version, _, target in writes if target.mode or version.path in staged)
+    return sorted(path for path in addable if path in marked)
 
 
 def _chosen_entries(work: Work, undo: StandingUndo, pathspecs: Sequence[str]) -> list[Stored]:
