@@ -3,8 +3,8 @@
 The "base" is the long-lived branch, such as main, that the checkout's branch will be merged into. Nothing here fetches.
 """
 
-from collections.abc import Collection
-from contextlib import suppress
+from collections.abc import Collection, Sequence
+from contextlib import closing, suppress
 from typing import NamedTuple
 
 from synapse_git.agents.background_waits import GO_ON
@@ -16,7 +16,10 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_config import Config
 from synapse_git.repo.remotes import RemoteBranch
 lazy from synapse_git.repo import reflogs, team_remotes
+lazy from synapse_git.repo.committed_renames import CommittedRenames
+lazy from synapse_git.repo.git_objects import GitObjects
 
+_SHOWN_FILES = 3
 _MERGE = "The base branch has a newer version than your checkout: first merge that branch"
 _FETCH = "A colleague's change may not be here yet. If you do not have it, first run git fetch and look at it."
 
@@ -60,21 +63,35 @@ def find(here: Checkout, config: Config | None = None) -> CheckoutBase | None:
     return CheckoutBase(lines.target(line, by_pr=is_local_base or remotes.uses_pull_requests(here.settings)), remote)
 
 
-def note(here: Checkout, claimed: Collection[str], config: Config | None = None) -> str:
+def note(here: Checkout, claimed: Collection[str], config: Config | None = None, *, advises: bool = True) -> str:
     """Say which files under ``claimed`` are newer on the base, and how to get them. Return '' if there is none.
 
     An empty ``claimed`` means the whole worktree. This never raises, because the claim has already been granted.
-    ``config`` is as for `find`.
+    ``config`` is as for `find`. Unless ``advises`` is true, the note leaves the advice to `after_wait`.
     """
-    base, paths = None, []
+    base, paths, shown = None, [], ""
     with suppress(CheckoutError):
         # If `here` is a submodule, `outer` is its superproject. Claimed paths are relative to that.
         if base := find(here.outer, config):
             paths = _newer_paths(here.outer, base.ref.commit, claimed or [repo_paths.ROOT])
+            shown = _with_new_names(here.outer, base.ref.commit, paths) if paths else ""
     if not base or not paths:
         return ""
-    shown = path_lists.few(paths)
-    return f"{texts.safe(base.ref.short)} has a newer version of {shown}. Get it before you edit: {base.command}"
+    fact = f"{texts.safe(base.ref.short)} has a newer version of {shown or path_lists.few(paths)}."
+    return f"{fact} Get it before you edit: {base.command}" if advises else fact
+
+
+def _with_new_names(here: Checkout, base_commit: str, paths: Sequence[str]) -> str:
+    """List the first of ``paths``, each with its new name if the base has renamed it. A claim does not follow that."""
+    shown = []
+    with closing(GitObjects(here.common_dir)) as objects:
+        renames = CommittedRenames(here.root, objects)
+        for path in paths[:_SHOWN_FILES]:
+            is_gone = not objects.entry(base_commit, path)
+            new_path = renames.follow(path, refs.head(here.git_dir), base_commit) if is_gone else path
+            renamed = f" (renamed to {repo_paths.show(new_path)})" if new_path != path else ""
+            shown.append(repo_paths.show(path) + renamed)
+    return texts.few(shown, _SHOWN_FILES, len(paths))
 
 
 def after_wait(here: Checkout, paths: Collection[str]) -> str:

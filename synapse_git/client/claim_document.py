@@ -53,6 +53,10 @@ class Claim(ClaimScope, TaskDocument):
     origin: NotRequired[str]
     # The claim ends when its work is in the base branch.
     until_merged: NotRequired[bool]
+    # Such a claim has ended. It is listed until its holder's machine has confirmed that.
+    merged: NotRequired[bool]
+    # For such a claim of this machine, in a listing: its unmerged ``branches``, and a few ``uncommitted`` files.
+    kept_by: NotRequired[dict[str, list[str]]]
     # For an explicit claim in a team: the holder's work, with the fields of the hub's `WorkReport`.
     report: NotRequired[dict[str, Any]]
     # Only in a claim that another machine has reported.

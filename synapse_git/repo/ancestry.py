@@ -32,6 +32,11 @@ def merge_base(
     return _find(repository, [commit, *others], missing)
 
 
+def common_to_all(repository: git.Repository, commits: Iterable[str]) -> str:
+    """Return a commit that all ``commits`` contain, and that is as new as possible, or '' if there is none."""
+    return _find(repository, ["--octopus", *commits], "raise")
+
+
 def fork_point(
     repository: git.Repository, upstream: str, commit: str, *, missing: Literal["raise", "empty"] = "raise"
 ) -> str:

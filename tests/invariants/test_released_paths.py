@@ -3,13 +3,13 @@
 import pytest
 
 from synapse_git.base.constants import REVOCATION_SECONDS
+from synapse_git.claimed_work.report import ReportedFile, WorkReport
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.commands import ReleaseClaim, SaveCheckpoint, TakeClaim
 from synapse_hub.core.decide import decide
 from synapse_hub.core.events import MessageSent
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.core.state import State, apply_all, with_claim
-from synapse_hub.core.work_report import ReportedFile, WorkReport
 
 KEY = ("p", "t")
 FORCE = {"agent": "ben", "force": True, "reason_text": "gone"}

@@ -3,12 +3,14 @@
 In a team, one hub (the "owner") grants the claims of all machines. A client on this machine gets the claims that this
 hub has granted, and those that an owner has granted to this machine. Another hub (a "peer") gets only the first kind.
 With ``machines=other``, a client gets the rest: the claims that an owner has granted to other machines.
+With ``machines=all`` or ``machines=known``, it gets what a check of commits needs. See `_to_check`.
 """
 
 import base64
 import heapq
 from collections.abc import Iterable
 from itertools import chain
+from typing import Any
 
 import msgspec
 from starlette.requests import Request
@@ -21,7 +23,7 @@ from synapse_hub.core.refusals import Rejected
 from synapse_hub.core.state import State
 from synapse_hub.service.callers import deciding_peer
 from synapse_hub.service.services import Services
-from synapse_hub.service.team import colleagues_claims
+from synapse_hub.service.team import claimed_changes, colleagues_claims, owner_sync
 
 DEFAULT_PAGE = "100"
 LARGEST_PAGE = 1000
@@ -32,6 +34,9 @@ async def claims(services: Services, request: Request) -> Response:
     wanted = requests.filters(
         services, request, "namespace", "worktree", "agent", "task_id", "machines", "limit", "after"
     )
+    if wanted.get("machines") in ("all", "known"):
+        requests.require_local_client(request)
+        return await _to_check(services, wanted.get("namespace", ""), takes_last_known=wanted["machines"] == "known")
     page_size = requests.number(wanted.pop("limit", DEFAULT_PAGE), "limit", 1, LARGEST_PAGE)
     after = cursor(wanted.pop("after", None))
     if requests.peer(request):
@@ -51,7 +56,7 @@ async def claims(services: Services, request: Request) -> Response:
     # Take one key more than fits, to learn whether there is a next page.
     page = heapq.nsmallest(page_size + 1, matching)
     documents = [
-        services.claims.document(matching[key]) | {"hub_id": _granted_by(services, key)} for key in page[:page_size]
+        _document(services, matching[key], is_for_peer=bool(requests.peer(request))) for key in page[:page_size]
     ]
     next_cursor = write_cursor(page[page_size - 1]) if len(page) > page_size else None
     task_key = wanted.get("namespace", ""), wanted.get("task_id", "")
@@ -65,10 +70,30 @@ async def claims(services: Services, request: Request) -> Response:
     return responses.document(listing, state.seq, now)
 
 
+def _document(services: Services, claim: Claim, *, is_for_peer: bool) -> dict[str, Any]:
+    document = services.claims.document(claim) | {"hub_id": _granted_by(services, claim.key)}
+    # Other machines learn nothing about unpushed work.
+    if not is_for_peer and (kept_by := services.merges.kept_by(claim.key)):
+        document["kept_by"] = kept_by
+    return document
+
+
+async def _to_check(services: Services, namespace: str, *, takes_last_known: bool) -> Response:
+    """List all explicit claims of a team on one page, once the owner has confirmed that they are current."""
+    if not services.claims.is_in_team(namespace):
+        raise Rejected("INVALID_REQUEST", "this machine is in no team of that name", "See: synapse-git team status")
+    no_answer = await owner_sync.catch_up(services, namespace)
+    # An owner that is too old, or that disputes who owns the team, is not just away.
+    if no_answer and (no_answer.reason == "CONTESTED" or not takes_last_known):
+        raise Rejected.of(no_answer)
+    listed = claimed_changes.claims_to_check(services, namespace)
+    return responses.current(services.hub, {"claims": listed, "next": None, "is_current": not no_answer})
+
+
 def _of_other_machines(services: Services, request: Request, machines: str) -> Iterable[Claim]:
     requests.require_local_client(request)
     if machines != "other":
-        raise Rejected("INVALID_REQUEST", "machines has an unknown value", "Give machines=other, or leave it out")
+        raise Rejected("INVALID_REQUEST", "machines has an unknown value", "Give other, all or known, or leave it out")
     return colleagues_claims.reported(services)
 
 

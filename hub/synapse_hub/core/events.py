@@ -15,8 +15,8 @@ from msgspec.structs import asdict
 
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.repo_paths import WirePath
+from synapse_git.claimed_work.report import WorkReport
 from synapse_hub.core.claim import Claim, TaskKey
-from synapse_hub.core.work_report import WorkReport
 
 
 class Event(msgspec.Struct, frozen=True, kw_only=True, gc=False, tag_field="kind"):

@@ -154,7 +154,7 @@ def _change(state: State, event: events.Event) -> State:  # noqa: C901 - one cas
         case events.LeaseExtended():
             return _amend(state, event, lease_expires_at=event.lease_expires_at)
         case events.ClaimRevoked():
-            return _amend(state, event, lease_expires_at=event.lease_expires_at, revoked=True)
+            return _amend(state, event, lease_expires_at=event.lease_expires_at, revoked=True, merged=event.merged)
         case events.TaskUpdated() if event.report:
             return _amend(state, event, report=event.report)
         case events.TaskUpdated():

@@ -160,6 +160,9 @@ class ConflictWatch:
                 agents.append(Agent(_as_name(name), state, task))
         return agents
 
+    def merged_files(self) -> Mapping[str, Collection[str]]:
+        return self._services.merges.merged_files()
+
     def publish(self, common_dir: str, findings: Findings) -> None:
         self._post(partial(self._store, common_dir, findings))
 

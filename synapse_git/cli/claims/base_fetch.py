@@ -12,6 +12,7 @@ import threading
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 
+from synapse_git.agents import agent_names
 from synapse_git.base import files, repo_paths, texts
 from synapse_git.base.errors import SynapseError
 from synapse_git.cli.common import output, path_display
@@ -120,7 +121,11 @@ def _advise_pull(context: Context, paths: Sequence[str]) -> None:
         base = base_versions.find(context.checkout.outer)
         # If a fetch has brought the merge, `newer_versions` names the files and the command.
         if base and not _awaited_bases(context, paths) and not base_versions.note(context.checkout, paths):
-            output.message(f"note: the holder's work may be merged by now. Get it before you edit: {base.command}")
+            # An agent is told how to update when its wait ends, which needs the base as it is now.
+            if agent_names.by_agent(context.env):
+                fetch(context)
+            else:
+                output.message(f"note: the holder's work may be merged by now. Get it before you edit: {base.command}")
 
 
 def _awaited_bases(context: Context, paths: Sequence[str]) -> set[str]:

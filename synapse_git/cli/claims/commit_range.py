@@ -1,13 +1,12 @@
 """Check a range of commits against the explicit claims of all machines in a team (``check --commits``)."""
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, UsageError
+from synapse_git.claimed_work import recognition
 from synapse_git.cli.common import path_display, patterns
 from synapse_git.cli.common.context import Context
-from synapse_git.repo import ancestry, file_versions, git
-
-# This many files fit into the body of a request.
-_BATCH = 1000
+from synapse_git.repo import ancestry, git, mainlines, team_remotes
+from synapse_git.repo.branch_refs import FETCHED
 
 
 def check(context: Context, given: str) -> int:
@@ -20,13 +19,19 @@ def check(context: Context, given: str) -> int:
     start, end = (_commit(here.root, name) for name in ends)
     if not (base := ancestry.merge_base(here.root, start, end)):
         raise CheckoutError(f"{texts.safe(given)} has no merge base. In a shallow clone, run: git fetch --unshallow")
-    files = [(repo_paths.to_wire(path), mode, oid) for path, mode, oid in file_versions.changed(here.root, base, end)]
-    question = {"agent": context.agent, "namespace": here.namespace(), "paths": []}
-    for first in range(0, len(files) or 1, _BATCH):
-        verdict = context.command("/v2/guard", question | {"files": files[first : first + _BATCH]}).document
-        if verdict["verdict"] == "refuse":
-            context.answer(verdict, "\n".join(texts.refusal(path_display.for_reader(context, verdict))))
-            return EXIT_REFUSED
+    if base == end:
+        raise UsageError(f"{texts.safe(given)} has no commits, so nothing was checked. Name the base first")
+    lines = mainlines.read(here.common_dir)
+    remote = next(iter(team_remotes.names(here, lines)), "origin")
+    update = recognition.Update.of(lines, f"{FETCHED}{remote}/", "", start, end)._replace(old=base)
+    listing = context.query("/v2/claims", namespace=here.namespace(), machines="all").document
+    # A runner's partial clone may have to fetch the content of the files that are compared.
+    repository = git.Access(git.scrubbed(context.env), ("-C", here.root))
+    found = recognition.trespasses(repository, update, listing["claims"])
+    verdict = recognition.verdict(found) | {"seq": listing["seq"], "now": listing["now"]}
+    if found:
+        context.answer(verdict, "\n".join(texts.refusal(path_display.for_reader(context, verdict))))
+        return EXIT_REFUSED
     context.answer(verdict, f"free: {texts.safe(given)} changes no claimed file, except as its holder has")
     return 0
 

@@ -54,11 +54,17 @@ class EarlyLook(threading.Thread):
 
 
 def mention(
-    context: Context, claimed: Sequence[str], *, may_fetch: bool = True, early: EarlyLook | None = None
+    context: Context,
+    claimed: Sequence[str],
+    *,
+    may_fetch: bool = True,
+    early: EarlyLook | None = None,
+    will_remind: bool = False,
 ) -> None:
     """Print a note for each branch that has changes in ``claimed`` which this checkout lacks.
 
     An empty ``claimed`` means the whole worktree. This never raises, because the claim has already been granted.
+    ``will_remind``: `agent_waits.remind` follows, and says how to get the base's version.
     """
     if context.json:
         return
@@ -67,7 +73,7 @@ def mention(
     notes = _notes(context.hub, here, claimed)
     if early:
         early.join()
-    base_note = early.note if early and not has_fetched else base_versions.note(here, claimed)
+    base_note = early.note if early and not has_fetched else base_versions.note(here, claimed, advises=not will_remind)
     for note in filter(None, [base_note, *notes]):
         output.message(f"note: {note}")
 

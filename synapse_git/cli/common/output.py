@@ -183,7 +183,7 @@ def until(claim: Claim, now: float) -> str:
     moment = texts.hub_moment(claim["lease_expires_at"], now)
     # A revoked claim no longer belongs to its holder, but keeps others out until it expires.
     if claim.get("status") == "revoked":
-        return f"{moment}, taken away"
+        return f"{moment}, ended with its merge" if claim.get("merged") else f"{moment}, taken away"
     return f"{moment}, or until merged" if claim.get("until_merged") else moment
 
 

@@ -190,3 +190,10 @@ def test_a_woken_agent_is_told_to_merge_and_not_to_fetch(team):
     woken = bob.run(*as_agent, "100")
     assert woken.code == 0 and "first merge that branch" in woken.err and "git fetch" not in woken.err
     assert "or rebase" not in woken.err and "with `git pull --no-rebase origin main`" in woken.err
+    assert woken.err.count("git pull") == 1 and "newer version of src/a.py" in woken.err
+
+
+def test_the_note_names_the_new_name_of_a_renamed_file(box, repo):
+    box.done("sh", "-c", "git branch work && git mv src/a.py src/basket.py && git commit -qm rename")
+    box.done("git", "switch", "-q", "work")
+    assert "newer version of src/a.py (renamed to src/basket.py)" in box.synapse("claim", "src/a.py").err

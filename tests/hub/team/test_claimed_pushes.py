@@ -222,7 +222,7 @@ def test_a_remote_that_only_pushes_to_the_teams_repository_counts(hosts, tmp_pat
 
 
 def test_the_report_has_a_pushed_branch_that_the_holder_left_before_claiming(hosts):
-    """Her abandoned attempt is no part of the work."""
+    """It passes as hers, but neither it nor her abandoned attempt is part of the claim's work."""
     owner, holder = hosts
     for branch in ("attempt", "left"):
         holder.done("git", "checkout", "-qB", branch, "main")
@@ -232,8 +232,10 @@ def test_the_report_has_a_pushed_branch_that_the_holder_left_before_claiming(hos
     # A commit that the hub has not seen by the time of the grant counts as the claim's work.
     settle(holder)
     claim(holder)
-    until(lambda: hub_client.claims(owner.env, namespace=NAMESPACE)[0]["report"]["files"])
-    assert not hub_client.claims(owner.env, namespace=NAMESPACE)[0]["report"]["has_further_work"]
+    settle(holder, owner)
+    report = hub_client.claims(owner.env, namespace=NAMESPACE)[0]["report"]
+    assert [(branch["name"], branch["is_work"]) for branch in report["branches"]] == [("left", False)]
+    assert (report["files"], report["has_further_work"]) == ([], False)
     owner.done("git", "fetch", "-q")
     assert_passes(owner.synapse("check", "--commits", "origin/main..origin/left"))
 
@@ -282,7 +284,7 @@ def test_check_commits_passes_only_the_holders_work_and_free_files(hosts):
     for host in hosts:
         host.done("git", "fetch", "-q")
         assert_refused(host.synapse("check", "--commits", "origin/main..origin/stranger", agent="ana"))
-        for passing in ("origin/main..origin/basket", "origin/main...origin/harmless", "origin/main..origin/main"):
+        for passing in ("origin/main..origin/basket", "origin/main...origin/harmless"):
             assert_passes(host.synapse("check", "--commits", passing))
 
 
@@ -292,6 +294,7 @@ def test_check_commits_passes_only_the_holders_work_and_free_files(hosts):
         (["origin/main..HEAD"], "check --commits origin/main..HEAD"),
         (["origin/main...unfetched"], "is a range of commits"),
         (["--commits", "HEAD"], "takes a range"),
+        (["--commits", "origin/main..origin/main"], "has no commits"),
         (["--commits", "origin/main..unfetched"], "unfetched is not a commit"),
         (["--commits", "origin/main..", "src/a.py"], "only a range"),
     ],
@@ -321,7 +324,7 @@ def test_without_the_owner_a_known_claim_refuses_and_no_range_passes(team):
     assert_refused(refused := push(member))
     assert "send --to" in refused.err
     owner.done("synapse-git", "hub", "stop")
-    assert member.synapse("check", "--commits", "HEAD..HEAD").code > 1
+    assert member.synapse("check", "--commits", "HEAD~2..HEAD~").code > 1
     for name in ("bob", ""):
         assert_refused(refused := member.git("push", "-q", "origin", "HEAD:main", agent=name))
         assert "send --to" not in refused.err and "--force" not in refused.err

@@ -12,10 +12,10 @@ import msgspec
 import pytest
 
 from synapse_git.base.constants import IN_FLIGHT_SECONDS, LEASE_CACHE_SECONDS
+from synapse_git.claimed_work.report import WorkReport
 from synapse_hub.core import refusals
 from synapse_hub.core.commands import RecordEvent, ReleaseClaim
 from synapse_hub.core.events import OwnershipContested
-from synapse_hub.core.work_report import WorkReport
 from synapse_hub.hub_config import HubFile, Namespace
 from synapse_hub.peers.forwarding import RequestOrder
 from synapse_hub.peers.peer_client import Reply

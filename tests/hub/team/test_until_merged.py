@@ -1,5 +1,7 @@
 """Real hubs end a claim when its work is merged, and keep its report current."""
 
+import shutil
+
 import pytest
 
 from synapse_git.client import hub_client
@@ -155,3 +157,92 @@ def test_release_on_merge_ends_an_agents_automatic_claim_at_a_squash(box, repo, 
     assert hub_client.claims(box.env)
     box.done("sh", "-c", "git switch -q main && git merge -q --squash work && git commit -qm squashed")
     until(lambda: not hub_client.claims(box.env))
+
+
+def test_the_report_has_reached_the_owner_when_the_push_arrives(team):
+    owner, member = team
+    member.done("sh", "-c", "echo again >>src/a.py && git commit -qam again", agent="ana")
+    commit = member.done("git", "rev-parse", "HEAD").strip()
+    member.done("git", "push", "--dry-run", agent="ana")
+    settle(member, owner)
+    assert commit not in str(report(owner))
+    # The push fails after the hook, so only the hook can have told the owner.
+    url = member.done("git", "remote", "get-url", "origin").strip()
+    member.done("git", "-C", url, "config", "receive.maxInputSize", "1")
+    pushed = member.git("push", agent="ana")
+    assert pushed.code != 0
+    # On a busy machine the hook gives up waiting, and says so.
+    if "has not heard of this push" in pushed.err:
+        settle(member, owner)
+    assert [branch["commit"] for branch in report(owner)["branches"] if branch["is_work"]] == [commit]
+
+
+def test_a_push_goes_on_with_a_warning_while_the_owner_is_away(team):
+    owner, member = team
+    member.done("sh", "-c", "echo again >>src/a.py && git commit -qam again", agent="ana")
+    owner.stop_hub()
+    pushed = member.git("push", agent="ana")
+    assert pushed.code == 0 and "has not heard of this push" in pushed.err
+    member.done("sh", "-c", "git switch -qc other origin/main && git commit -q --allow-empty -m other", agent="ana")
+    assert "has not heard" not in member.git("push", "origin", "HEAD", agent="ana").err
+
+
+def test_the_last_report_stands_after_a_handoff(box, team):
+    owner, member = team
+    member.done("synapse-git", "handoff", f"{owner.name}/cy", "-t", "basket", agent="ana")
+    settle(owner, member, owner)
+    assert report(owner)["files"] and not report(owner)["has_further_work"]
+    squash_on_the_forge(box, owner)
+    owner.done("git", "fetch", "-q")
+    until(lambda: not claims(owner))
+
+
+def test_the_givers_merge_does_not_end_a_claim_with_the_recipients_work(box, team):
+    owner, member = team
+    member.done("synapse-git", "handoff", f"{owner.name}/cy", "-t", "basket", agent="ana")
+    script = "git fetch -q && git switch -qc more origin/work && echo mine >>src/a.py && git commit -qam mine"
+    owner.done("sh", "-c", script, agent="cy")
+    settle(owner)
+    squash_on_the_forge(box, owner)
+    member.done("git", "fetch", "-q")
+    settle(member, owner)
+    assert claims(owner)[0]["kept_by"] == {"branches": ["more"], "uncommitted": []}
+
+
+def test_the_last_report_stands_when_its_clone_is_gone(box, team):
+    owner, member = team
+    shutil.rmtree(member.repo / ".git")
+    settle(member, owner)
+    assert report(owner)["files"] and not report(owner)["has_further_work"]
+    squash_on_the_forge(box, owner)
+    owner.done("git", "fetch", "-q")
+    until(lambda: not claims(owner))
+
+
+def test_a_merged_claim_refuses_no_change_but_delays_a_grant(box, team):
+    owner, member = team
+    member.stop_hub()
+    squash_on_the_forge(box, owner)
+    owner.done("git", "pull", "-q")
+    until(lambda: all(claim.get("merged") for claim in claims(owner)))
+    refusal = owner.synapse("claim", "src/a.py", agent="bob")
+    # On a very slow machine the member's cached lease has run out by now.
+    assert refusal.code == 0 or "has ended with its merge" in refusal.text
+    assert "until its work is merged" not in refusal.text
+    allowed(owner.commit("src/a.py", "bob"))
+    allowed(owner.git("push", "-q", agent="bob"))
+
+
+def test_the_holder_is_not_warned_of_conflicts_in_merged_files(box, team):
+    owner, member = team
+    squash_on_the_forge(box, owner)
+    owner.done("git", "pull", "-q")
+    until(lambda: not claims(owner))
+    member.done("sh", "-c", "echo hers >src/b.py", agent="ana")
+    owner.done("sh", "-c", "echo his | tee src/a.py >src/b.py && git commit -qam again", agent="bob")
+
+    def conflicting_files():
+        found = hub_client.query(member.env, "/v2/conflicts", repository=str(member.repo / ".git")).document
+        return {clash["path"] for conflict in found["conflicts"] for clash in conflict["files"]}
+
+    until(lambda: conflicting_files() == {"src/b.py"})

@@ -19,7 +19,7 @@ from synapse_hub.service.services import Services
 def inheritable(services: Services, sessions: Sessions, agent: str, here: Checkout) -> list[Claim]:
     """List the claims that count in ``here``, have work on its branch, and whose session ended before the agent's."""
     found = []
-    for key, branches in list(services.checkouts.merges.branches.items()):
+    for key, branches in services.merges.branches().items():
         claim = services.claims.state().live(key, services.hub.now())
         session = sessions.actors.get(session_of(agent))
         if not session or not claim or not claim.until_merged or claim.revoked:

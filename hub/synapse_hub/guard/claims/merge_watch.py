@@ -1,7 +1,7 @@
 """Keep the reports of this machine's claims current, and end the claims whose work is merged.
 
 That concerns a claim that was taken with ``--until-merged``, any claim under ``releaseOn merge``, and, for its report,
-every explicit claim in a team. `work_tracking` and `work_reports` read Git. This module decides when: only after a ref,
+every explicit claim in a team. `tracking` and `reporting` read Git. This module decides when: only after a ref,
 a claimed file or the claim has changed. It never fetches. Start reading at `MergeWatch.poll`.
 """
 
@@ -10,37 +10,45 @@ import os
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent import futures
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import cache, partial
+from typing import override
 
 from msgspec.structs import replace
 
 from synapse_git.agents import agent_names
 from synapse_git.base import os_paths, repo_paths
+from synapse_git.base.bounded import trim
 from synapse_git.base.claim_kinds import ClaimKind
-from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, NAMES_TREE
+from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, HUB_AGENT, MAX_NAMED_CONFLICTS, NAMES_TREE
 from synapse_git.base.errors import SynapseError
+from synapse_git.claimed_work import reporting, tracking
+from synapse_git.claimed_work.report import WorkReport
+from synapse_git.claimed_work.tracking import Branches, Push, Work
 from synapse_git.repo import checkout, guard_settings, operations, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import in_tree
-from synapse_hub.core.claim import Claim, comparable
-from synapse_hub.core.work_report import WorkReport
-from synapse_hub.guard.claims import work_reports, work_tracking
+from synapse_hub.core import notices
+from synapse_hub.core.claim import Claim, TaskKey, comparable
+from synapse_hub.core.events import Event, MessageSent
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.claims.finished import Occasion
 from synapse_hub.guard.claims.work_file import WorkFile
-from synapse_hub.guard.claims.work_tracking import Branches, Work
 from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.guard.transport.event_loop import EventLoop
+from synapse_hub.service.known_merges import KnownMerges
 from synapse_hub.service.services import Services
 from synapse_hub.service.team import claim_work
-from synapse_hub.threads import in_thread
+from synapse_hub.threads import in_own_thread, in_thread
 
 # How long a check waits for the proof of a merge. After that, the claim still counts for that check.
 _CATCH_UP_S = CLIENT_DEADLINE_SECONDS / 4
+# How long a push waits for its report to reach the team's owner.
+_REPORT_S = CLIENT_DEADLINE_SECONDS / 5
+_MAX_REMEMBERED_REPORTS = 1000
 
 log = logging.getLogger("synapse_hub")
 
@@ -51,19 +59,26 @@ class _Watched:
 
     Attributes:
         noted: what the holder has done since the last look: a git dir, and the ref and id of a commit, if any.
+        pushed: the pushes since the last look: a common dir, and the pushes by the name of the remote branch.
         stamp: what the last look depended on.
-        report, is_merged: the results of the last look.
+        report, kept_by, is_merged: the results of the last look.
+        proved: the claim as it was when its report proved the merge.
+        delivered: the last report that the owner has accepted.
         request: the latest request to the hub that has granted the claim.
     """
 
     works: dict[str, Work] = field(default_factory=dict)
     lock: threading.Lock = field(default_factory=threading.Lock)
     noted: list[tuple[str, str, str]] = field(default_factory=list)
+    pushed: list[tuple[str, dict[str, Push]]] = field(default_factory=list)
     stamp: object = None
     looked_at: float = 0.0
     ends_at_merge: bool = False
     report: WorkReport | None = None
+    kept_by: dict[str, list[str]] | None = None
     is_merged: bool = False
+    proved: Claim | None = None
+    delivered: WorkReport | None = None
     request: futures.Future[str] | None = None
 
     def starts_look(self, stamp: object) -> bool:
@@ -72,6 +87,30 @@ class _Watched:
             return False
         self.stamp, self.looked_at, self.is_merged = stamp, time.time(), False
         return True
+
+    def has_news(self, claim: Claim) -> bool:
+        """Return true if the owner, which has granted ``claim``, lacks something of the last look's report."""
+        if not self.report or claim.report in (None, self.report):
+            return False
+        # An owner that runs 0.18.0 drops some fields, so its copy never becomes equal.
+        return not (self.report == self.delivered and self.report.agrees_with(claim.report))
+
+
+@dataclass
+class _Findings:
+    """What a look has found in all repositories. Files are spelled as in claims.
+
+    Attributes:
+        opened: the checkouts in which the work is done, or else one checkout of each repository.
+        branches: the branches with ``unmerged`` files.
+    """
+
+    opened: list[Checkout] = field(default_factory=list)
+    reports: list[WorkReport] = field(default_factory=list)
+    branches: set[str] = field(default_factory=set)
+    changed: set[str] = field(default_factory=set)
+    unmerged: set[str] = field(default_factory=set)
+    uncommitted: set[str] = field(default_factory=set)
 
 
 class _Round:
@@ -87,7 +126,7 @@ class _Round:
         return self._branches[here.common_dir]
 
 
-class MergeWatch:
+class MergeWatch(KnownMerges):
     """Thread-safe. Do not call it on the event loop. ``state`` is the hub's state directory."""
 
     def __init__(self, services: Services, loop: EventLoop, checkouts: Checkouts, ends: ClaimEnds, state: str) -> None:
@@ -95,10 +134,50 @@ class MergeWatch:
         self._loop = loop
         self._checkouts = checkouts
         self._ends = ends
-        self._known = services.checkouts.merges
-        self._known.look = self.catch_up
-        self._file = WorkFile(state, self._known)
+        self._file = WorkFile(state)
         self._watched = defaultdict(_Watched, {key: _Watched(works) for key, works in self._file.read().items()})
+        # The namespaces in which a claim ends with a merge.
+        self._awaited = set[str]()
+        # The last report of each claim of this machine, by the notice that tells the holder of its merge.
+        self._reports_by_notice: dict[str, WorkReport] = {}
+        self._merged_files: dict[str, frozenset[str]] = {}
+        services.hub.subscribe(self._hear_of_merges)
+
+    # ---- what the services ask ----
+
+    @override
+    async def catch_up(self, namespace: str, *, is_new: bool = False) -> None:
+        if is_new or namespace in self._awaited:
+            await in_own_thread(self._poll_briefly, namespace)
+
+    @override
+    def is_proved(self, claim: Claim) -> bool:
+        proved = watched.proved if (watched := self._watched.get(claim.key)) else None
+        return proved is not None and (proved.epoch, proved.report) == (claim.epoch, claim.report)
+
+    @override
+    def branches(self) -> Mapping[TaskKey, Collection[str]]:
+        return dict(self._file.branches)
+
+    @override
+    def kept_by(self, key: TaskKey) -> Mapping[str, list[str]] | None:
+        return watched.kept_by if (watched := self._watched.get(key)) else None
+
+    @override
+    def merged_files(self) -> Mapping[str, Collection[str]]:
+        return self._merged_files
+
+    def _hear_of_merges(self, events: Sequence[Event]) -> None:
+        """Remember whose work is merged. A member that was asleep learns that only from the notice to the holder."""
+        for event in events:
+            if not isinstance(event, MessageSent) or event.sender != HUB_AGENT:
+                continue
+            if report := self._reports_by_notice.pop(event.body, None):
+                paths = frozenset(file.version.path for file in report.files)
+                self._merged_files.update(dict.fromkeys(report.commits, paths))
+                trim(self._merged_files, _MAX_REMEMBERED_REPORTS)
+
+    # ---- what the hooks tell ----
 
     def note_change(
         self, here: Checkout, writers: Collection[str], paths: Sequence[str], ref: str = "", commit: str = ""
@@ -108,26 +187,68 @@ class MergeWatch:
         for claim in self._own():
             counts_here = claim.key in taken_here or claim.tree == (here.namespace(), "")
             if counts_here and _covered(claim, here.outer, paths) and (claim.report or _ends_at_merge(claim, here)):
-                # A team's claim counts in all worktrees, so its holder may move on to another. If the user holds it,
-                # the user's agents may do the work.
-                is_holder = any(agent_names.related(writer, claim.owner) for writer in writers)
-                if claim.key in taken_here or is_holder or not agent_names.is_session(claim.owner):
+                # A team's claim counts in all worktrees, so its holder may move on to another.
+                if claim.key in taken_here or _works_for(claim, writers):
                     self._watched[claim.key].noted.append((here.git_dir, ref, commit))
                 self._watched[claim.key].stamp = None
                 # The commit may be merged before the next poll. A mere report can wait for that poll.
                 if commit and _ends_at_merge(claim, here):
                     in_thread(self.poll, claim.namespace)
 
+    def before_push(self, here: Checkout, pusher: str, updates: Sequence[tuple[str, str, str, str]]) -> bool:
+        """Report what the holder is pushing. Return false if the owner may not have heard of it in time.
+
+        ``pusher`` is '' for the user. Each update has the pushed ref, the remote branch's name, and its old and new
+        commit.
+        """
+        in_team = (claim for claim in self._own() if claim.report and claim.tree == (here.namespace(), ""))
+        claims = [claim for claim in in_team if not pusher or _works_for(claim, [pusher])]
+        unheard = set[TaskKey]()
+        if claims and updates:
+            futures.wait([in_thread(self._announce, here, claims, updates, unheard)], _REPORT_S)
+        return not unheard
+
+    def _announce(
+        self,
+        here: Checkout,
+        claims: Sequence[Claim],
+        updates: Sequence[tuple[str, str, str, str]],
+        unheard: set[TaskKey],
+    ) -> None:
+        """Send the reports that ``updates`` change. Their claims are in ``unheard`` until the owner has them."""
+        now = Branches(here)
+        pushes = {name: now.push(source, name, old, new) for source, name, old, new in updates}
+        for claim in claims:
+            covered = partial(_covered, claim, here)
+            if relevant := {name: push for name, push in pushes.items() if now.unmerged_push(push, covered)}:
+                unheard.add(claim.key)
+                self._watched[claim.key].pushed.append((here.common_dir, relevant))
+        touched = [(claim, self._watched[claim.key]) for claim in claims if claim.key in unheard]
+        for claim, watched in touched:
+            with self._looking_at(claim, watched, _REPORT_S) as may_look:
+                if may_look:
+                    watched.stamp = None
+                    self._follow(claim, watched, _Round())
+                    # An older report that is under way must not overtake this one.
+                    futures.wait(filter(None, [watched.request]), _REPORT_S)
+                    self._send_report(claim, watched)
+        for claim, watched in touched:
+            futures.wait(filter(None, [watched.request]), _REPORT_S)
+            if not watched.pushed and watched.report == watched.delivered:
+                unheard.discard(claim.key)
+
     def before_check(self, directory: str) -> None:
-        """Call `catch_up` for the project of ``directory``, if a claim there ends with a merge."""
+        """Poll the project of ``directory`` now, if a claim there ends with a merge."""
         with suppress(SynapseError, OSError):
-            root = checkout.root_around(directory) if self._known.awaited else ""
+            root = checkout.root_around(directory) if self._awaited else ""
             # A rebase would pay for a look at each of its commits.
             if root and not operations.is_in_series(checkout.at(root)):
-                for namespace in self._known.awaited & {self._checkouts.at(root).namespace()}:
-                    self.catch_up(namespace)
+                for namespace in self._awaited & {self._checkouts.at(root).namespace()}:
+                    self._poll_briefly(namespace)
 
-    def catch_up(self, namespace: str) -> None:
+    # ---- looking at the repositories ----
+
+    def _poll_briefly(self, namespace: str) -> None:
         """Poll one namespace now, so that a check is not refused by a claim whose merge has just been fetched."""
         futures.wait([in_thread(self.poll, namespace)], _CATCH_UP_S)
 
@@ -141,23 +262,34 @@ class MergeWatch:
         claims = {claim.key: claim for claim in self._of_teams() if claim.until_merged} | own
         for key in before:
             # After a restart, a member may not know all of its claims until the owner has answered.
-            if key not in claims and not services.claims.silent_owner(key):
+            has_ended = key not in claims and not services.claims.silent_owner(key)
+            # Only the holder's machine reports on a claim, so forget the work of one that was handed on.
+            is_handed_on = key in claims and key not in own and (self._watched[key].works or self._watched[key].report)
+            if has_ended or is_handed_on:
                 self._watched.pop(key, None)
-                self._known.proved.pop(key, None)
                 self._file.put(key, {})
-        self._known.awaited = {
+        self._awaited = {
             key[0] for key, claim in claims.items() if claim.until_merged or self._watched[key].ends_at_merge
         }
         for key, claim in claims.items():
-            watched = self._watched[key]
-            if namespace in ("", key[0]) and watched.lock.acquire(timeout=_CATCH_UP_S if namespace else 0):
-                try:
-                    (self._follow if key in own else self._prove)(claim, watched, this_round)
-                    self._send(claim, watched, waits=bool(namespace))
-                except (SynapseError, OSError) as error:
-                    log.warning("the work of the claim %s cannot be told: %s", claim.task_id, error)
-                finally:
-                    watched.lock.release()
+            if namespace in ("", key[0]):
+                watched = self._watched[key]
+                with self._looking_at(claim, watched, _CATCH_UP_S if namespace else 0) as may_look:
+                    if may_look:
+                        (self._follow if key in own else self._prove)(claim, watched, this_round)
+                        self._send(claim, watched, waits=bool(namespace))
+
+    @contextmanager
+    def _looking_at(self, claim: Claim, watched: _Watched, timeout_s: float) -> Iterator[bool]:
+        """Yield true if the claim's lock was taken in time, and log the errors of the block."""
+        is_locked = watched.lock.acquire(timeout=timeout_s)
+        try:
+            yield is_locked
+        except (SynapseError, OSError) as error:
+            log.warning("the work of the claim %s cannot be told: %s", claim.task_id, error)
+        finally:
+            if is_locked:
+                watched.lock.release()
 
     def _own(self) -> list[Claim]:
         """List this machine's claims on files."""
@@ -167,13 +299,18 @@ class MergeWatch:
 
     def _of_teams(self) -> Iterator[Claim]:
         for namespace in self._services.team.settings.namespaces:
-            yield from self._services.claims.of_all_machines(namespace)
+            yield from (claim for claim in self._services.claims.of_all_machines(namespace) if not claim.merged)
 
     def _open(self, *git_dirs: str) -> Iterator[Checkout]:
         """Yield the checkouts of those ``git_dirs`` that still have one."""
         for git_dir in filter(os.path.isdir, git_dirs):
             if (root := checkout.work_tree(git_dir, os.environ)) != git_dir:
                 yield self._checkouts.at(root)
+
+    def _clones(self, namespace: str) -> list[str]:
+        """List the common dirs of this machine's clones of a project."""
+        entries = self._services.hub.state.worktrees.values()
+        return sorted({entry.repository for entry in entries if entry.namespace == namespace})
 
     def _follow(self, claim: Claim, watched: _Watched, this_round: _Round) -> None:
         """Look at a claim of this machine, unless nothing has changed."""
@@ -183,67 +320,142 @@ class MergeWatch:
         git_dirs = {*map(checkout.at, roots), *(git_dir for git_dir, _, _ in watched.noted)}
         for git_dir in git_dirs:
             watched.works.setdefault(checkout.shared(git_dir), Work()).git_dirs.add(git_dir)
+        while watched.pushed:
+            common_dir, pushes = watched.pushed.pop(0)
+            watched.works.setdefault(common_dir, Work()).pushes.update(pushes)
+            watched.stamp = None
         repositories = [(this_round.stamp(path), len(work.git_dirs)) for path, work in watched.works.items()]
-        if watched.starts_look((claim.paths, claim.epoch, repositories)):
+        clones = self._clones(claim.namespace) if claim.until_merged and claim.report else []
+        if watched.starts_look((claim.paths, claim.epoch, repositories, [*map(this_round.stamp, clones)])):
             # If the look fails, nobody may prove the merge from an outdated report.
             watched.report = claim.report and replace(claim.report, has_further_work=True)
             self._look(claim, watched, this_round)
 
     def _look(self, claim: Claim, watched: _Watched, this_round: _Round) -> None:
-        """Find the claim's work in each repository. Files are spelled as in claims here."""
-        opened, reports = [], []
-        changed, unmerged, uncommitted = set[str](), set[str](), set[str]()
-        for common_dir, work in watched.works.items():
+        """Find the claim's work in each repository, and draw the conclusions."""
+        found, present = _Findings(), [*filter(os.path.isdir, watched.works)]
+        for common_dir in present:
+            work = watched.works[common_dir]
             # The holder's worktree may have been removed, while its branch is still under review.
             here = next(self._open(*sorted(work.git_dirs), *checkout.all_git_dirs(common_dir)), None)
             watched.ends_at_merge = here is not None and _ends_at_merge(claim, here)
             if here is None or not (watched.ends_at_merge or claim.report):
                 return
-            now, covered = this_round.branches(here), partial(_covered, claim, here)
-            for noted in [noted for noted in watched.noted if noted[0] in work.git_dirs]:
-                watched.noted.remove(noted)
-                work_tracking.note_commit(work, now, *noted[1:], covered)
-            found = work_tracking.survey(work, now, covered)
-            changed.update(in_tree([*found.changed], here))
-            unmerged.update(in_tree([*found.unmerged], here))
-            in_use = [*self._open(*work_tracking.checkouts_with(work, now))]
-            uncommitted.update(in_tree([*work_tracking.put_aside(work, now, covered)], here))
-            uncommitted.update(*(_covered(claim, there.outer, self._ends.unfinished(there)) for there in in_use))
-            reports.append(work_reports.write(work, now, found.by_ref, covered))
-            opened += in_use or [here]
+            self._survey(claim, watched, here, this_round.branches(here), found)
         self._file.put(claim.key, watched.works)
         # A commit during the look would have turned uncommitted work into work that the look has not seen.
-        if not reports or any(this_round.stamp(path) != refs.all_refs_stamp(path) for path in watched.works):
+        if any(this_round.stamp(path) != refs.all_refs_stamp(path) for path in present):
             return
-        has_further_work = reports[0].has_further_work or bool(uncommitted) or len(reports) > 1
-        watched.report = replace(reports[0], has_further_work=has_further_work)
-        watched.is_merged = claim.until_merged and bool(changed) and not (unmerged or uncommitted)
-        if watched.ends_at_merge and not claim.until_merged and changed - unmerged:
-            for here in opened:
-                self._ends.end_merged(here, claim, changed, unmerged | uncommitted, watched.looked_at)
+        self._conclude(claim, watched, found, present, this_round)
+        if watched.ends_at_merge and not claim.until_merged and found.changed - found.unmerged:
+            for here in found.opened:
+                left = found.unmerged | found.uncommitted
+                self._ends.end_merged(here, claim, found.changed, left, watched.looked_at)
+
+    def _conclude(
+        self, claim: Claim, watched: _Watched, found: _Findings, present: Collection[str], this_round: _Round
+    ) -> None:
+        """Set the results in ``watched`` from what was ``found`` in the repositories that are still ``present``."""
+        gone = [work for path, work in watched.works.items() if path not in present and work.changes]
+        if report := self._standing_report(claim, gone, found):
+            present = []
+        elif found.reports:
+            report = reporting.of_all_clones(found.reports)
+            has_all_merged = bool(found.changed) and not (found.unmerged or found.uncommitted or gone)
+            watched.is_merged = claim.until_merged and has_all_merged
+        else:
+            return
+        has_further_work = report.has_further_work or bool(found.uncommitted)
+        watched.report = report = replace(report, has_further_work=has_further_work).shortened()
+        if claim.until_merged:
+            uncommitted = [*map(repo_paths.show, sorted(found.uncommitted)[:MAX_NAMED_CONFLICTS])]
+            watched.kept_by = {"branches": sorted(found.branches), "uncommitted": uncommitted}
+        if claim.until_merged and claim.report and report.is_whole:
+            self._reports_by_notice[notices.merged_claim(claim)] = report
+            trim(self._reports_by_notice, _MAX_REMEMBERED_REPORTS)
+            # The holder may fetch the merge in a clone that has none of the work.
+            with_work = {path for path in present if watched.works[path].changes}
+            watched.is_merged |= self._is_merged_in({*self._clones(claim.namespace)} - with_work, report, this_round)
+
+    def _survey(self, claim: Claim, watched: _Watched, here: Checkout, now: Branches, found: _Findings) -> None:
+        """Add the claim's work in the repository of ``here`` to what was ``found``."""
+        work, covered = watched.works[checkout.shared(here.git_dir)], partial(_covered, claim, here)
+        for noted in [noted for noted in watched.noted if noted[0] in work.git_dirs]:
+            watched.noted.remove(noted)
+            tracking.note_commit(work, now, *noted[1:], covered)
+        survey = tracking.survey(work, now, covered)
+        in_use = [*self._open(*tracking.checkouts_with(work, now))]
+        uncommitted = self._uncommitted(claim, in_use).union(in_tree([*tracking.put_aside(work, now, covered)], here))
+        report = reporting.write(work, now, survey.by_ref, covered)
+        work.has_further_work = report.has_further_work or bool(uncommitted)
+        unmerged_refs = (ref for ref, unmerged in survey.by_ref.items() if not unmerged or unmerged.files)
+        found.branches.update(now.lines.name_of(ref) or "HEAD" for ref in unmerged_refs)
+        found.changed.update(in_tree([*survey.changed], here))
+        found.unmerged.update(in_tree([*survey.unmerged], here))
+        found.uncommitted |= uncommitted
+        found.reports.append(report)
+        found.opened += in_use or [here]
+
+    def _uncommitted(self, claim: Claim, checkouts: Iterable[Checkout]) -> set[str]:
+        return {*_covered(claim, there.outer, self._ends.unfinished(there)) for there in checkouts}
+
+    def _standing_report(self, claim: Claim, gone: Sequence[Work], found: _Findings) -> WorkReport | None:
+        """Return the last report, if it tells of work that no repository here has, and the holder has none of her own.
+
+        That work is a giver's, or was in the clones that are ``gone``.
+        """
+        last = claim.report
+        is_left_behind = gone and not found.unmerged
+        is_inherited = claim.givers and not found.changed
+        if not (last and last.files and (is_left_behind or is_inherited)):
+            return None
+        if not gone:
+            # A claim that was handed to this machine was taken in none of its checkouts, so any may have work.
+            git_dirs = (*checkout.all_git_dirs(path) for path in filter(os.path.isdir, self._clones(claim.namespace)))
+            found.uncommitted |= self._uncommitted(claim, self._open(*git_dirs))
+        found.branches.update(branch.name for branch in last.branches or () if branch.is_work)
+        has_further_work = last.may_be_shortened() or len(gone) > 1 or any(work.has_further_work for work in gone)
+        return replace(last, has_further_work=has_further_work)
 
     def _prove(self, claim: Claim, watched: _Watched, this_round: _Round) -> None:
         """Compare the report of another machine's claim with each clone here, unless nothing has changed."""
-        entries = self._services.hub.state.worktrees.values()
-        clones = sorted({entry.repository for entry in entries if entry.namespace == claim.namespace})
-        if not watched.starts_look((claim.epoch, claim.report, [*map(this_round.stamp, clones)])):
-            return
-        for common_dir in clones:
-            here = next(self._open(*checkout.all_git_dirs(common_dir)), None)
-            if here and claim.report and work_reports.proves_merge(claim.report, this_round.branches(here)):
-                watched.is_merged, self._known.proved[claim.key] = True, claim
+        clones = self._clones(claim.namespace)
+        is_due = watched.starts_look((claim.epoch, claim.report, [*map(this_round.stamp, clones)]))
+        if is_due and claim.report and claim.report.is_whole and self._is_merged_in(clones, claim.report, this_round):
+            watched.is_merged, watched.proved = True, claim
+
+    def _is_merged_in(self, clones: Collection[str], report: WorkReport, this_round: _Round) -> bool:
+        opened = (next(self._open(*checkout.all_git_dirs(common_dir)), None) for common_dir in clones)
+        return any(reporting.proves_merge(report, this_round.branches(here)) for here in opened if here)
+
+    # ---- telling the hub that has granted the claim ----
+
+    def _send_report(self, claim: Claim, watched: _Watched) -> None:
+        async def deliver(report: WorkReport) -> str:
+            refusal = await claim_work.send_report(self._services, claim, report)
+            watched.delivered = None if refusal else report
+            return refusal
+
+        if watched.report:
+            watched.request = self._loop.start(deliver(watched.report))
 
     def _send(self, claim: Claim, watched: _Watched, *, waits: bool) -> None:
         """Send the last look's result, if the claim does not show it yet. The next poll repeats a failed request."""
         if not claim.revoked and (watched.request is None or watched.request.done()):
             if watched.is_merged:
                 watched.request = self._loop.start(claim_work.end_as_merged(self._services, claim))
-            elif watched.report and claim.report not in (None, watched.report):
-                watched.request = self._loop.start(claim_work.send_report(self._services, claim, watched.report))
-        # The claim counts until the holder's hub has confirmed its end. That hub may be asleep, so wait only once.
+            elif watched.has_news(claim):
+                self._send_report(claim, watched)
+        # A check that follows at once must find the claim ended. The owner may be away, so wait only once.
         until = watched.looked_at + _CATCH_UP_S if waits and watched.is_merged else 0.0
         while time.time() < until and any(live.key == claim.key for live in (*self._own(), *self._of_teams())):
             time.sleep(0.05)
+
+
+def _works_for(claim: Claim, writers: Collection[str]) -> bool:
+    """Return true if one of ``writers`` is the holder. If the user holds the claim, her agents may do the work."""
+    is_holder = any(agent_names.related(writer, claim.owner) for writer in writers)
+    return is_holder or not agent_names.is_session(claim.owner)
 
 
 def _ends_at_merge(claim: Claim, here: Checkout) -> bool:

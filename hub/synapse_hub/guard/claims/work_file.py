@@ -6,20 +6,23 @@ from contextlib import suppress
 import msgspec
 
 from synapse_git.base.versioned_files import Format, NewerFile
+from synapse_git.claimed_work.tracking import Work
 from synapse_git.repo.branch_refs import LOCAL
 from synapse_hub.core.claim import TaskKey
-from synapse_hub.guard.claims.work_tracking import Work
-from synapse_hub.service.known_merges import KnownMerges
 
 _FORMAT = Format(version=1, max_bytes=64 << 20)
 
 
 class WorkFile:
-    """The file in the hub's ``state`` directory. It also keeps `KnownMerges.branches` current. Thread-safe."""
+    """The file in the hub's ``state`` directory. Thread-safe.
 
-    def __init__(self, state: str, known: KnownMerges) -> None:
+    Attributes:
+        branches: the names of the local branches in each claim's saved work.
+    """
+
+    def __init__(self, state: str) -> None:
         self._path = f"{state}/claim-work.json"
-        self._known = known
+        self.branches: dict[TaskKey, set[str]] = {}
         self._lock = threading.Lock()
         self._saved: dict[TaskKey, object] = {}
 
@@ -42,7 +45,7 @@ class WorkFile:
 
     def _note(self, key: TaskKey, works: dict[str, Work]) -> None:
         refs = (*(work.granted_on, *work.branches) for work in works.values())
-        self._known.branches[key] = {ref.removeprefix(LOCAL) for ref in refs if ref.startswith(LOCAL)}
+        self.branches[key] = {ref.removeprefix(LOCAL) for ref in refs if ref.startswith(LOCAL)}
         self._saved[key] = msgspec.to_builtins(works)
         if not works:
-            del self._saved[key], self._known.branches[key]
+            del self._saved[key], self.branches[key]

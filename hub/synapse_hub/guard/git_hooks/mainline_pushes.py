@@ -1,23 +1,22 @@
 """Find what a push changes on the long-lived branches ("mainlines") of the team's remote. Start at `updates`."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from typing import NamedTuple
 
-from synapse_git.repo import ancestry, file_versions, git, mainlines, reflogs, team_remotes
-from synapse_git.repo.branch_refs import Ref
+from synapse_git.claimed_work.recognition import Update
+from synapse_git.repo import git, mainlines, reflogs, team_remotes
+from synapse_git.repo.branch_refs import FETCHED
 from synapse_git.repo.checkout import Checkout
-from synapse_git.repo.file_versions import FileVersion
 from synapse_git.repo.team_remotes import addresses
 from synapse_hub.guard.transport.hook_call import HookCall
 
 
 class MainlineUpdate(NamedTuple):
-    """A move of ``branch`` from ``old`` to ``new``. ``others`` are the remote's other mainlines."""
+    """A move of ``branch``. The remote's branches are the refs below ``folder``."""
 
     branch: str
-    old: str
-    new: str
-    others: Sequence[Ref]
+    folder: str
+    update: Update
 
 
 def updates(call: HookCall, here: Checkout) -> Iterator[MainlineUpdate]:
@@ -33,36 +32,22 @@ def updates(call: HookCall, here: Checkout) -> Iterator[MainlineUpdate]:
     names = {call.arguments[0], *fetching}
     if names.isdisjoint(team_remotes.names(here, lines)) and target.isdisjoint(addresses(here, project.remotes)):
         return
-    tips = []
-    for ref in lines.refs.values():
-        fetched = lines.remote_branch(ref.name)
-        if fetched and fetched.remote in names and lines.is_long_lived(fetched.name):
-            tips.append((fetched.name, ref))
+    fetched = [name for name in (*sorted(names), *team_remotes.names(here, lines)) if name in lines.remotes]
+    folder = f"{FETCHED}{fetched[0] if fetched else 'origin'}/"
     for _, new, ref_name, old in (line.rsplit(" ", 3) for line in git.lines(call.lines)):
         branch = ref_name.removeprefix("refs/heads/")
         if branch != ref_name and old.strip("0") and new.strip("0") and lines.is_long_lived(branch):
-            yield MainlineUpdate(branch, old, new, [tip for name, tip in tips if name != branch])
+            yield MainlineUpdate(branch, folder, Update.of(lines, folder, branch, old, new))
 
 
-def not_promoted(
-    here: Checkout, update: MainlineUpdate, changed: Sequence[FileVersion], claimed_at: float
-) -> list[FileVersion]:
-    """Return the ``changed`` files of an update, except those that end up as another mainline has or had them.
+def without_unchecked_starts(here: Checkout, pushed: MainlineUpdate, claimed_at: float) -> Update:
+    """Return the update, in which a mainline that this clone has created since ``claimed_at`` excuses less.
 
-    A push that creates a branch is not checked. So if this clone has created a mainline since the Unix time
-    ``claimed_at``, only the later changes on that branch count.
+    A push that creates a branch is not checked, so only the later changes on that branch count. ``claimed_at`` is a
+    Unix time.
     """
-    files = set(changed)
-    for other in update.others:
-        creation = reflogs.creating_push(here.common_dir, other.name)
-        start = creation.commit if creation and creation.at >= int(claimed_at) else update.old
-        files -= {file for file in file_versions.changed(here.root, start, other.commit) if file.oid}
-        # An old release branch lacks every newer file. So a deletion passes only if that branch has made it too.
-        # The push may also bring only the earlier commits of that branch, such as those up to a tag.
-        for end in {other.commit, ancestry.merge_base(here.root, update.new, other.commit)}:
-            # Commits that the pushed branch had already are no promotion: a forced push goes back to them.
-            if not files or not end or ancestry.contains(here.root, update.old, end):
-                continue
-            if fork := ancestry.merge_base(here.root, start, end):
-                files -= set(file_versions.changed(here.root, fork, end))
-    return sorted(files)
+    starts = {}
+    for name in pushed.update.long_lived:
+        creation = reflogs.creating_push(here.common_dir, pushed.folder + name)
+        starts[name] = creation.commit if creation and creation.at >= int(claimed_at) else ""
+    return pushed.update._replace(long_lived=starts)

@@ -6,16 +6,14 @@ The functions work on a team's owner, on a member, and without a team. Call them
 
 from collections.abc import Collection
 
-from msgspec.structs import replace
-
 from synapse_git.base.constants import HUB_AGENT
 from synapse_git.base.repo_paths import paths_to_wire
+from synapse_git.claimed_work.report import WorkReport
 from synapse_hub.core import notices
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.commands import EndMerged, FollowRename, HubCommand, ReportWork, SendMessage
 from synapse_hub.core.events import made_from
 from synapse_hub.core.refusals import Refusal
-from synapse_hub.core.work_report import WorkReport
 from synapse_hub.service.services import Services
 
 # The name under which a hub ends another machine's claim.
@@ -27,11 +25,9 @@ async def send_report(services: Services, claim: Claim, report: WorkReport) -> s
 
     Do nothing if the claim has no report: it is in no team, or 0.17.0 has granted it.
     """
-    while not report.fits():
-        report = replace(report, files=report.files[: len(report.files) // 2], has_further_work=True)
-    if claim.report in (None, report):
+    if claim.report is None:
         return ""
-    refusal = await _submit(services, made_from(claim, ReportWork, agent=claim.owner, report=report))
+    refusal = await _submit(services, made_from(claim, ReportWork, agent=claim.owner, report=report.shortened()))
     return refusal.reason if refusal else ""
 
 

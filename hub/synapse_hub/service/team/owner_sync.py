@@ -18,7 +18,7 @@ _POLL_S = 0.02
 async def catch_up(services: Services, namespace: str) -> Refusal | None:
     """Wait until this hub knows the team's claims as they are now. Return the reason if it cannot."""
     await services.peer_feeds.wait_for_feeds(namespace)
-    await services.checkouts.merges.catch_up(namespace)
+    await services.merges.catch_up(namespace)
     ownership = services.team.resolve(namespace)
     if ownership.refusal or ownership.kind != "remote":
         return ownership.refusal

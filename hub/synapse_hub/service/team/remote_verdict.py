@@ -99,7 +99,7 @@ class RemoteVerdict:
         question, state, now = self._question, State(), self._services.hub.now()
         for claim in self._cache.others_near(question.namespace, question.worktree, contested, now):
             # This machine's fetch may prove that the claim's work is merged, which the owner would end it for.
-            if not self._services.checkouts.merges.is_proved(claim):
+            if not self._services.merges.is_proved(claim):
                 state = with_claim(state, claim.key, claim)
         verdict = Verdict(state, question, now)
         verdict.judge(contested)

@@ -6,9 +6,9 @@ import subprocess
 
 import msgspec
 
+from synapse_git.claimed_work import reporting, tracking
+from synapse_git.claimed_work.tracking import Branches, Work
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.claims import work_reports, work_tracking
-from synapse_hub.guard.claims.work_tracking import Branches, Work
 
 PERSON = {f"GIT_{role}_{part}": "a@example.invalid" for role in ("AUTHOR", "COMMITTER") for part in ("NAME", "EMAIL")}
 ENV = {"PATH": os.environ["PATH"], "GIT_CONFIG_GLOBAL": os.devnull, "GIT_CONFIG_NOSYSTEM": "1", **PERSON}
@@ -43,7 +43,7 @@ class Clone:
         return now
 
     def proves(self, report):
-        return work_reports.proves_merge(report, self.branches())
+        return reporting.proves_merge(report, self.branches())
 
 
 class Holder(Clone):
@@ -58,9 +58,9 @@ class Holder(Clone):
         """Update the report, and return true if the committed work is merged. The hub restarts before each look."""
         self.work = msgspec.convert(json.loads(json.dumps(msgspec.to_builtins(self.work))), Work)
         now = self.branches(is_in_team=is_in_team)
-        found = work_tracking.survey(self.work, now, covered)
-        self.report = work_reports.write(self.work, now, found.by_ref, covered)
-        return bool(found.changed) and not found.unmerged and not work_tracking.put_aside(self.work, now, covered)
+        found = tracking.survey(self.work, now, covered)
+        self.report = reporting.write(self.work, now, found.by_ref, covered)
+        return bool(found.changed) and not found.unmerged and not tracking.put_aside(self.work, now, covered)
 
 
 def covered(files):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from synapse_hub.guard.claims import work_tracking
+from synapse_git.claimed_work import tracking
 from tests.hub.guard.claims import claimed_clones
 from tests.hub.guard.claims.claimed_clones import MERGES, covered
 
@@ -41,7 +41,7 @@ def test_a_commit_that_is_set_aside_keeps_the_claim_until_its_merge(proposed, se
         holder.look()
     holder.sh(set_aside)
     if not is_seen_before:
-        work_tracking.note_commit(holder.work, holder.branches(), "refs/heads/work", commit, covered)
+        tracking.note_commit(holder.work, holder.branches(), "refs/heads/work", commit, covered)
     holder.look()
     report = holder.report
     assert not ends_after_squash(forge, holder)
@@ -55,7 +55,7 @@ def test_a_commit_on_a_branch_that_is_renamed_at_once_keeps_the_claim(proposed):
     holder.sh("git switch -qc tmp")
     holder.change(50)
     commit = holder.sh("git rev-parse HEAD && git switch -q work && git branch -m tmp later").strip()
-    work_tracking.note_commit(holder.work, holder.branches(), "refs/heads/tmp", commit, covered)
+    tracking.note_commit(holder.work, holder.branches(), "refs/heads/tmp", commit, covered)
     assert not ends_after_squash(forge, holder)
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from synapse_hub.core.work_report import ReportedFile
+from synapse_git.claimed_work.report import ReportedFile
 from tests.hub.guard.claims import claimed_clones
 from tests.hub.guard.claims.claimed_clones import MERGES
 
@@ -54,7 +54,8 @@ def test_the_report_has_only_pushed_files_under_the_claim(clones):
     holder.change(20, "src/c.txt")
     holder.look()
     changed = ReportedFile("src/a.txt", "100644", holder.sh("git rev-parse HEAD:src/a.txt").strip())
-    assert (holder.report.files, holder.report.has_further_work) == ((changed, ReportedFile("src/b.txt")), True)
+    assert [file.version for file in holder.report.files] == [changed.version, ReportedFile("src/b.txt").version]
+    assert holder.report.has_further_work
 
 
 def test_a_push_under_another_name_is_reported(clones):

@@ -1,7 +1,8 @@
 """Track the commits that a claim protects in one repository, and tell which of them the base lacks.
 
 The "base" is the long-lived branch, such as main, that a branch will be merged into. A claim's "work" is what anybody
-commits under its paths, on the branches on which its holder has changed them. Start reading at `survey`.
+commits under its paths: on the branch on which it was taken, on the local branches that are built on that work, and
+where its holder commits afterwards. Her other branches are only noted as her pushes. Start reading at `survey`.
 
 A merged branch looks just like a new one, and it is often deleted. So `Work` remembers each branch as it was when it
 last had unmerged work. A merge is proved by `merged_branches`, as for `tidy`. Paths are spelled as in Git. Functions
@@ -9,12 +10,13 @@ may raise `CheckoutError`.
 """
 
 from collections.abc import Callable, Collection
-from functools import cache, partial
+from functools import cache, cached_property, partial
 from typing import NamedTuple
 
 import msgspec
 from msgspec.structs import replace
 
+from synapse_git.claimed_work import file_changes
 from synapse_git.merging import merged_branches
 from synapse_git.repo import (
     ancestry,
@@ -39,6 +41,9 @@ from synapse_git.repo.remotes import RemoteBranch
 # Returns those of the given files that a claim covers.
 Covered = Callable[[Collection[str]], set[str]]
 
+# At a grant, only this many of the latest pushed branches that change claimed files are compared with their bases.
+_MAX_EARLIER_PUSHES = 16
+
 
 class BranchWork(msgspec.Struct, frozen=True):
     """The commits ``fork..tip`` of a branch, which its base lacked, and its claimed ``files``.
@@ -52,6 +57,14 @@ class BranchWork(msgspec.Struct, frozen=True):
     files: frozenset[str]
 
 
+class Push(msgspec.Struct, frozen=True):
+    """A move of a remote branch by the holder. It may be under way, or have failed. ``old`` may be unknown."""
+
+    bases: tuple[str, ...]
+    old: str
+    new: str
+
+
 class Work(msgspec.Struct):
     """What the hub remembers of one claim in one repository. Refs have their full names.
 
@@ -61,6 +74,10 @@ class Work(msgspec.Struct):
         branches: the holder's local branches and detached HEADs, each with the ref that it was pushed to, or ''.
         changes: the work on each of those local and pushed refs.
         older_stashes: the stash entries from before the grant.
+        older_tips: the tips of the other local branches at the grant.
+        surveyed: those ``git_dirs`` that `survey` has seen.
+        pushes: the holder's latest push of claimed files to each remote branch, by its name there.
+        has_further_work: what the last report said of this repository. It is read once the repository is gone.
     """
 
     git_dirs: set[str] = set()
@@ -68,6 +85,10 @@ class Work(msgspec.Struct):
     branches: dict[str, str] = {}
     changes: dict[str, BranchWork] = {}
     older_stashes: list[str] = []
+    older_tips: dict[str, str] = {}
+    surveyed: set[str] = set()
+    pushes: dict[str, Push] = {}
+    has_further_work: bool = False
 
 
 class Unmerged(NamedTuple):
@@ -98,6 +119,7 @@ class Branches:
         self.diff = cache(partial(file_versions.changed, git.offline(here.common_dir)))
         self.contains = cache(partial(ancestry.contains, here.common_dir, if_missing=False))
         self.has_changes = cache(partial(merged_branches.has_changes_of, here.common_dir))
+        self.digests = cache(self._find_digests)
         self._lacking = cache(self._find_lacking)
         self._pushes = cache(partial(reflogs.pushes, here.common_dir))
         self._fetched = cache(partial(prefetches.tip, self.lines))
@@ -146,6 +168,34 @@ class Branches:
             found.append(Unmerged(base, fork, covered(files)))
         return min(found, key=lambda unmerged: len(unmerged.files), default=None)
 
+    def push(self, source: str, name: str, old: str, new: str) -> Push:
+        """Describe a push of the ref ``source`` to the remote branch ``name``."""
+        return Push((name,) if self.lines.is_long_lived(name) else self.bases_of(source, new), old, new)
+
+    def unmerged_push(self, push: Push, covered: Covered) -> Unmerged | None:
+        """Compare a pushed commit with its base. Return None unless the base lacks claimed files of it."""
+        # Git deletes the commit of a failed push some time after its branch has dropped it.
+        if not git.commit_id(self.common_dir, push.new):
+            return None
+        unmerged = self.unmerged("", BranchWork(push.bases, "", push.new, frozenset()), covered)
+        return unmerged if unmerged and unmerged.files else None
+
+    @cached_property
+    def last_pushes(self) -> dict[str, str]:
+        """Map each remote feature branch that still exists to what this clone last pushed to it, newest first."""
+        found: dict[str, str] = {}
+        for name, commit in self._pushes():
+            ref = FETCHED + name.removeprefix(FETCHED)
+            if ref in self.lines.refs and not self.lines.of_ref(ref):
+                found.setdefault(ref, commit)
+        return found
+
+    def _find_digests(self, fork: str, tip: str, paths: frozenset[str]) -> dict[str, str]:
+        # `fork` may be an expression, such as ``COMMIT^``.
+        repository, span = git.offline(self.common_dir), (git.commit_id(self.common_dir, fork), tip)
+        changes = file_changes.in_spans(repository, [span], paths)[span].values()
+        return {change.after.path: digest for change, digest in file_changes.digests(repository, changes).items()}
+
     def _find_lacking(self, fork: str, tip: str, base: str) -> tuple[str, set[str]]:
         part = merged_branches.merged_part(self.common_dir, tip, base)
         # The base has the very commits of the branch, but it may have reverted them since.
@@ -162,37 +212,52 @@ def head_of(git_dir: str) -> str:
     return LOCAL + branch if branch else reflogs.head_ref(refs.common_dir(git_dir), git_dir)
 
 
+def _note_grant(work: Work, now: Branches, git_dir: str, covered: Covered) -> None:
+    """Remember what the repository had before the claim, and let the holder's earlier pull requests pass."""
+    work.granted_on, work.older_stashes = now.heads[git_dir], refs.stash(now.common_dir)
+    others = (ref for ref in now.lines.refs.values() if ref.name.startswith(LOCAL) and ref.name != work.granted_on)
+    work.older_tips = {ref.name: ref.commit for ref in others}
+    merged = [f"^{line.published.commit}" for line in now.lines.by_name.values()]
+    commits = commit_logs.with_paths(now.common_dir, *now.last_pushes.values(), *merged) if now.last_pushes else []
+    if relevant := [commit.id for commit in commits if covered(commit.paths)]:
+        candidates = ref_lists.tips(now.common_dir, FETCHED, containing=relevant)
+        for ref in [ref for ref in now.last_pushes if ref in candidates][:_MAX_EARLIER_PUSHES]:
+            name = now.lines.name_of(ref)
+            work.pushes.setdefault(name, now.push(ref, name, "", now.last_pushes[ref]))
+
+
 def _note_checkout(work: Work, now: Branches, git_dir: str, covered: Covered) -> None:
     """Track the branch of a holder's checkout if it has unmerged commits under the claim that were made there.
 
-    A colleague's branch that is only checked out, or built upon, is not the holder's work.
+    A colleague's branch that is only checked out, or built upon, is not the holder's work. Nor is an earlier branch of
+    her own that she only checks out or rebases.
     """
     ref = now.heads[git_dir]
     if ref in work.branches or operations.is_in_series(git_dir) or not (tip := now.tip(ref)):
         return
-    if relevant := _unmerged_commits(now, ref, tip, covered):
+    is_taken_here = ref == work.granted_on or git_dir not in work.surveyed
+    if relevant := _unmerged_commits(now, ref, tip, covered, () if is_taken_here else work.older_tips.values()):
         logs = reflogs.read(now.common_dir, [ref, reflogs.head_ref(now.common_dir, git_dir)])
-        if any(move.is_new_commit and move.commit in relevant for log in logs.values() for move in log):
+        made = [move for log in logs.values() for move in log if move.is_new_commit and move.commit in relevant]
+        if any(is_taken_here or ref not in work.older_tips or not move.rebased_onto for move in made):
             work.branches[ref] = ""
 
 
-def _note_proposed(work: Work, now: Branches, git_dir: str, covered: Covered) -> None:
-    """Track the pushed branches that were worked on in the holder's checkout, which may have left them since.
-
-    An unpushed branch may be an abandoned attempt, which would keep the claim from ending.
-    """
-    log = reflogs.of(now.common_dir, reflogs.head_ref(now.common_dir, git_dir))
-    visited, made = {move.commit for move in log}, {move.commit for move in log if move.is_new_commit}
-    for ref in now.lines.refs.values():
-        is_candidate = ref.name.startswith(LOCAL) and ref.commit in visited and not now.lines.of_ref(ref.name)
-        if is_candidate and now.pushed(ref.name) and made & _unmerged_commits(now, ref.name, ref.commit, covered):
-            work.branches.setdefault(ref.name, "")
+def _note_stacked(work: Work, now: Branches, ref: str, covered: Covered) -> None:
+    """Track the local branches that are built on the work of ``ref``, and that change claimed files further."""
+    tip = now.tip(ref)
+    if commits := tip and _unmerged_commits(now, ref, tip, covered):
+        for other, other_tip in ref_lists.tips(now.common_dir, LOCAL, containing=commits).items():
+            is_new = other not in work.branches and not now.lines.of_ref(other)
+            if is_new and _unmerged_commits(now, other, other_tip, covered, [tip]):
+                work.branches[other] = ""
 
 
-def _unmerged_commits(now: Branches, ref: str, tip: str, covered: Covered) -> set[str]:
-    """Return the commits of a branch that change claimed files, and that its base lacks."""
-    excluded = [f"^{base.commit}" for base in now.targets(now.bases_of(ref, tip), ref)]
-    commits = commit_logs.with_paths(now.common_dir, tip, *excluded) if excluded else []
+def _unmerged_commits(now: Branches, ref: str, tip: str, covered: Covered, besides: Collection[str] = ()) -> set[str]:
+    """Return the commits of a branch that change claimed files, and that its base and the commits ``besides`` lack."""
+    merged = [base.commit for base in now.targets(now.bases_of(ref, tip), ref)]
+    excluded = [f"^{commit}" for commit in (*merged, *besides)]
+    commits = commit_logs.with_paths(now.common_dir, tip, *excluded, missing="skip") if merged else []
     return {commit.id for commit in commits if covered(commit.paths)}
 
 
@@ -206,6 +271,9 @@ def _note_moved(work: Work, now: Branches, ref: str, commit: str) -> None:
 
 def note_commit(work: Work, now: Branches, ref: str, commit: str, covered: Covered) -> None:
     """Track the branch on which the holder has just made ``commit``, if that changes a claimed file."""
+    # The hub may hear of a commit only after the holder has left its branch, and has taken the claim on another.
+    if ref in work.older_tips and commit and now.contains(work.older_tips[ref], commit):
+        return
     if commit and (files := covered(commit_logs.paths(now.common_dir, commit, ancestors=False))):
         work.branches.setdefault(ref, "")
         _note_moved(work, now, ref, commit)
@@ -219,9 +287,12 @@ def survey(work: Work, now: Branches, covered: Covered) -> Survey:
     """Bring ``work`` up to date, and compare each of its `Work.changes` with the base."""
     for git_dir in sorted(work.git_dirs & now.heads.keys()):
         if not work.granted_on:
-            work.granted_on, work.older_stashes = now.heads[git_dir], refs.stash(now.common_dir)
-            _note_proposed(work, now, git_dir, covered)
+            _note_grant(work, now, git_dir, covered)
         _note_checkout(work, now, git_dir, covered)
+        work.surveyed.add(git_dir)
+    for ref in [*work.branches]:
+        _note_stacked(work, now, ref, covered)
+    work.pushes = {name: push for name, push in work.pushes.items() if now.unmerged_push(push, covered)}
     for ref, change in work.changes.items():
         # The work of a deleted branch stays in `Work.changes`.
         if now.tip(ref):

@@ -1,0 +1,116 @@
+"""Compare many pairs of commits with few Git processes, and tell whether two changes of a file are the same.
+
+Two changes are the same if their "digests" are. A digest covers the changed lines, one line of context, and any change
+of mode, but no line numbers. Git cannot merge changes of adjacent lines, so a clean merge or rebase keeps the digest.
+Functions may raise `CheckoutError`.
+"""
+
+import hashlib
+import re
+from collections import defaultdict
+from collections.abc import Collection, Iterable
+from itertools import batched
+from typing import NamedTuple
+
+from synapse_git.base import repo_paths
+from synapse_git.repo import commit_logs, git
+from synapse_git.repo.file_versions import FileVersion
+
+# The full ids of an older and a newer commit.
+type Span = tuple[str, str]
+
+# Git compares each entry of a tree with each pathspec, so many of them cost more than they save.
+_MAX_PATHSPECS = 128
+# These options override the settings that would give two machines different patches.
+_PATCH = ("-p", "-U1", "--full-index", "--no-ext-diff", "--no-textconv", "--diff-algorithm=myers", "--indent-heuristic")
+_BLOBS = re.compile(rb"^index (\w+)\.\.(\w+)", re.MULTILINE)
+_LACKS_OBJECT = 128
+
+
+class Change(NamedTuple):
+    """A file ``before`` and ``after`` the commits of ``span``."""
+
+    span: Span
+    before: FileVersion
+    after: FileVersion
+
+    def through(self, later: Change) -> Change:
+        """Return the change from before this one until after ``later``."""
+        return Change((self.span[0], later.span[1]), self.before, later.after)
+
+    def undone(self) -> Change:
+        """Return the opposite change."""
+        return Change((self.span[1], self.span[0]), self.after, self.before)
+
+
+def in_spans(
+    repository: git.Access, spans: Iterable[Span], paths: Collection[str] | None = None
+) -> dict[Span, dict[str, Change]]:
+    """Return each span's changes by path, optionally only of ``paths``. A rename counts as two files."""
+    found: dict[Span, dict[str, Change]] = {span: {} for span in spans}
+    if not found:
+        return found
+    pathspecs = paths if paths and len(paths) <= _MAX_PATHSPECS else ()
+    printed = _compare(repository, found, (*commit_logs.RAW_DIFF, "--always"), pathspecs)
+    fields, remaining, span = iter(repo_paths.from_bytes(printed).split("\0")[:-1]), iter(found), ("", "")
+    for field in fields:
+        # With `--always`, each comparison begins with a commit's id.
+        if not field.startswith(":"):
+            span = next(remaining)
+            continue
+        old_mode, mode, old_oid, oid, letter = field.removeprefix(":").split()
+        path = next(fields)
+        if paths is None or path in paths:
+            before = FileVersion(path) if letter == "A" else FileVersion(path, old_mode, old_oid)
+            after = FileVersion(path) if letter == "D" else FileVersion(path, mode, oid)
+            found[span][path] = Change(span, before, after)
+    return found
+
+
+def digests(repository: git.Access, changes: Collection[Change]) -> dict[Change, str]:
+    """Return the digest of each change. It is '' for a binary file, and if a partial clone lacks the content."""
+    spans_by_path = defaultdict[str, dict[tuple[str, str], Span]](dict)
+    for change in changes:
+        spans_by_path[change.after.path][change.before.oid, change.after.oid] = change.span
+    lines_by_blobs: dict[tuple[str, str], bytes] = {}
+    for paths in batched(sorted(spans_by_path), _MAX_PATHSPECS, strict=False):
+        spans = {*spans_by_path[path].values() for path in paths}
+        printed = _compare(repository, spans, ("-r", "--no-commit-id", *_PATCH), paths, ok=(0, _LACKS_OBJECT))
+        lines_by_blobs |= _changed_lines(printed)
+    return {change: _digest(change, lines_by_blobs.get((change.before.oid, change.after.oid))) for change in changes}
+
+
+def _digest(change: Change, lines: bytes | None) -> str:
+    before, after = change.before, change.after
+    changes_only_mode = before.oid == after.oid and before.mode != after.mode
+    if not (lines or changes_only_mode):
+        return ""
+    modes = f"{before.mode}>{after.mode}" if before.mode != after.mode else ""
+    return hashlib.sha256(modes.encode() + b"\n" + (lines or b"")).hexdigest()[:32]
+
+
+def _changed_lines(patch: bytes) -> dict[tuple[str, str], bytes]:
+    """Map the old and the new object id of each file in a patch to its lines, without the headers of the hunks."""
+    found = {}
+    for section in patch.removesuffix(b"\n").split(b"\ndiff --git "):
+        header, _, hunks = section.partition(b"\n@@")
+        if hunks and (blobs := _BLOBS.search(header)):
+            old, new = (oid.decode() if oid.strip(b"0") else "" for oid in blobs.groups())
+            # With `diff.suppressBlankEmpty`, an empty line of context lacks its leading space.
+            lines = (line or b" " for line in hunks.split(b"\n")[1:] if not line.startswith(b"@@"))
+            found[old, new] = b"\n".join(lines)
+    return found
+
+
+def _compare(
+    repository: git.Access,
+    spans: Iterable[Span],
+    options: Iterable[str],
+    paths: Iterable[str],
+    ok: Collection[int] = (0,),
+) -> bytes:
+    # Git takes the second commit of each line for the parent of the first.
+    lines = "".join(f"{new} {old}\n" for old, new in spans)
+    pathspecs = (f":(top,literal){path}" for path in paths)
+    arguments = ["diff-tree", "--stdin", "--no-renames", *options, "--", *pathspecs]
+    return git.run_with_input([*repository.options, *arguments], repository.env, lines.encode(), ok=ok)
