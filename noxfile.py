@@ -204,9 +204,10 @@ def agents(session: nox.Session) -> None:
 
 @nox.session
 def forge(session: nox.Session) -> None:
-    """Claims that end with a pull request's merge, on a real Gitea on loopback. Needs ``gitea`` on PATH."""
+    """Pull requests and the server's hook, on a real Gitea on loopback. Needs ``gitea`` on PATH."""
     _prepare(session)
-    session.run("python", "-m", "pytest", "-n", "2", "tests/real_forge/pull_requests.py", *session.posargs)
+    files = ("tests/real_forge/pull_requests.py", "tests/real_forge/server_hook.py")
+    session.run("python", "-m", "pytest", "-n", "2", *files, *session.posargs)
 
 
 @nox.session

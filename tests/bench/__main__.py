@@ -23,6 +23,7 @@ MEASURES = (
     "scale",
     "watch",
     "team",
+    "server_hook",
     "beside_lfs",
     "waits",
     "database",

@@ -10,8 +10,8 @@ from urllib.parse import urlsplit
 import msgspec
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
+from synapse_git.protocol.tokens import read_token
 from synapse_hub.peers.identity import load_identity
-from synapse_hub.peers.invitations import read_token
 from synapse_hub.peers.peer_client import JSON, client_context
 from synapse_hub.peers.signatures import SignedRequest, Signer
 from tests.hub.team.hosts import invite

@@ -7,7 +7,6 @@ from urllib.error import HTTPError
 import pytest
 
 from tests.hub.team.hosts import Host, invite, join, start_team
-from tests.support import gitea
 from tests.support.waiting import settle, until
 
 CLAIMED = "src/a.py"
@@ -21,13 +20,6 @@ class Review(NamedTuple):
     holder: Host
     colleague: Host
     route: str
-
-
-@pytest.fixture(scope="module")
-def forge(tmp_path_factory):
-    assert not gitea.MISSING, gitea.MISSING
-    with gitea.started(tmp_path_factory.mktemp("gitea")) as server:
-        yield server
 
 
 @pytest.fixture

@@ -49,10 +49,11 @@ _HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 class Gitea(NamedTuple):
-    """A running server, and its user's access token."""
+    """A running server, its user's access token, and the directory of its files."""
 
     port: int
     token: str
+    directory: Path
 
     def ask(self, method: str, route: str, **fields: object) -> Any:
         """Send a request to the API, and return its JSON answer, or None if it has no body. Raises: HTTPError."""
@@ -73,6 +74,10 @@ class Gitea(NamedTuple):
     def route_of(self, name: str) -> str:
         """Return the API's route for the repository ``name``."""
         return f"repos/{_USER}/{name}"
+
+    def directory_of(self, name: str) -> Path:
+        """Return the server's bare repository for ``name``."""
+        return self.directory / "data/gitea-repositories" / _USER / f"{name.lower()}.git"
 
 
 @contextmanager
@@ -95,6 +100,6 @@ def started(root: Path) -> Iterator[Gitea]:
         ):
             try:
                 until(lambda: listens(port), _START_S)
-                yield Gitea(port, token.split()[-1])
+                yield Gitea(port, token.split()[-1], box.cwd)
             finally:
                 server.kill()

@@ -19,10 +19,10 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey,
 from cryptography.x509.oid import NameOID
 
 from synapse_git.base import files, texts
+from synapse_git.protocol.tokens import COMMON_NAME
 
 KEY_FILE = "identity.pem"
 CERTIFICATE_FILE = "certificate.pem"
-COMMON_NAME = "synapse hub"
 # Peers trust exactly this certificate, so it needs no expiry. These dates make it valid whatever a clock says.
 _FROM, _UNTIL = datetime(2000, 1, 1, tzinfo=UTC), datetime(2200, 1, 1, tzinfo=UTC)
 

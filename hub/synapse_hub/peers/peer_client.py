@@ -20,9 +20,10 @@ import msgspec
 lazy import httpx
 
 from synapse_git import __version__
-from synapse_git.base import skew, urls
+from synapse_git.base import skew
 from synapse_git.base.constants import OWNER_DEADLINE_SECONDS
 from synapse_git.base.errors import REASONS
+from synapse_git.client.owner_connection import reason_of
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.hub_config import Peer
 from synapse_hub.peers.rollback_check import HEARD, STAMP, RollbackCheck
@@ -345,33 +346,6 @@ def connection_errors(url: str) -> Iterator[None]:
     except httpx.TransportError as error:
         sent = not isinstance(error, httpx.ConnectError | httpx.ConnectTimeout)
         raise Unreachable(reason_of(error, url), sent=sent) from error
-
-
-def reason_of(error: BaseException, url: str = "") -> str:
-    """Explain why a connection failed, even if a library has wrapped the original error.
-
-    ``url`` is the address to mention in the explanation.
-    """
-    cause: BaseException | None = error
-    while cause is not None and not (isinstance(cause, OSError) and (cause.errno or isinstance(cause, TimeoutError))):
-        if isinstance(cause, BaseExceptionGroup):  # a host name with several addresses
-            cause = cause.exceptions[0]
-            continue
-        cause = cause.__cause__ or cause.__context__
-    if url and isinstance(cause, ConnectionRefusedError):
-        if urls.is_loopback(url):
-            return f"{url} refused the connection; if that is a tunnel, it is down"
-        return f"{url} refused the connection"
-    if isinstance(cause, ssl.SSLCertVerificationError):
-        return (
-            "the hub there has another certificate than the one that this hub joined. "
-            "If it lost its key, join again: synapse-git team join URL"
-        )
-    if isinstance(cause, ssl.SSLError):
-        return "no hub of a team answers there"
-    if isinstance(cause, TimeoutError):
-        return "no answer in time"
-    return (cause.strerror if isinstance(cause, OSError) else str(error)) or "the connection was closed"
 
 
 def read_reply(status: int, headers: Mapping[str, str], body: bytes) -> Reply:

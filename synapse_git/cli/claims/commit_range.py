@@ -7,14 +7,18 @@ from synapse_git.cli.common import path_display, patterns
 from synapse_git.cli.common.context import Context
 from synapse_git.repo import ancestry, git, mainlines, team_remotes
 from synapse_git.repo.branch_refs import FETCHED
+lazy from synapse_git.client import owner_connection
 
 
-def check(context: Context, given: str) -> int:
-    """Compare the end of the range with its merge base, print the verdict, and return the exit status."""
+def check(context: Context, given: str, owner_url: str | None) -> int:
+    """Compare the end of the range with its merge base, print the verdict, and return the exit status.
+
+    With ``owner_url``, the claims come from that hub, and this machine need not be in the team.
+    """
     here, ends = context.checkout, patterns.ends_of_range(given)
     if not ends:
         raise UsageError("--commits takes a range, such as: synapse-git check --commits origin/main..HEAD")
-    if here.prefix or not here.project():
+    if here.prefix or not (owner_url or here.project()):
         raise CheckoutError("this repository is in no team, so it knows no claims to check. See: synapse-git doctor")
     start, end = (_commit(here.root, name) for name in ends)
     if not (base := ancestry.merge_base(here.root, start, end)):
@@ -24,7 +28,10 @@ def check(context: Context, given: str) -> int:
     lines = mainlines.read(here.common_dir)
     remote = next(iter(team_remotes.names(here, lines)), "origin")
     update = recognition.Update.of(lines, f"{FETCHED}{remote}/", "", start, end)._replace(old=base)
-    listing = context.query("/v2/claims", namespace=here.namespace(), machines="all").document
+    if owner_url:
+        listing = owner_connection.read_claims(owner_url, context.env)
+    else:
+        listing = context.query("/v2/claims", namespace=here.namespace(), machines="all").document
     # A runner's partial clone may have to fetch the content of the files that are compared.
     repository = git.Access(git.scrubbed(context.env), ("-C", here.root))
     found = recognition.trespasses(repository, update, listing["claims"])

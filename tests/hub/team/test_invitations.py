@@ -6,7 +6,8 @@ from contextlib import ExitStack
 
 import pytest
 
-from synapse_hub.peers.invitations import FILE, Invitations, OpenInvitation, read_token
+from synapse_git.protocol.tokens import read_token
+from synapse_hub.peers.invitations import FILE, Invitations, OpenInvitation
 from tests.hub.team.hosts import NAMESPACE, Host, invite, join, start_team
 
 pytestmark = pytest.mark.hub

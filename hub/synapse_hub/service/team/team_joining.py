@@ -11,12 +11,13 @@ from msgspec.structs import replace
 
 from synapse_git.base import texts
 from synapse_git.base.constants import OWNER_DEADLINE_SECONDS
+from synapse_git.protocol import tokens
 from synapse_git.protocol.teams import Joined
 from synapse_git.repo.checkout import canonical
 from synapse_hub.core.namespace_owners import Governed
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.hub_config import HubFile, Namespace
-from synapse_hub.peers import addresses, invitations, joining
+from synapse_hub.peers import addresses, joining
 from synapse_hub.peers.joining import Admission, OpenForPeers, TeamAdmitBody, TeamJoinBody
 from synapse_hub.peers.peer_client import Unreachable
 from synapse_hub.service.services import Services
@@ -78,12 +79,12 @@ async def join(services: Services, body: TeamJoinBody, open_for_peers: OpenForPe
 def _read_token(body: TeamJoinBody, own_certificate: bytes) -> tuple[bytes, bytes]:
     """Return the fingerprint of the owner's certificate, and the invitation's secret."""
     try:
-        fingerprint, secret = invitations.read_token(body.token.strip())
+        fingerprint, secret = tokens.read_token(body.token.strip())
     except ValueError as error:
         raise Rejected(
             "INVALID_REQUEST", f"that is not a valid token: {error}", "Paste it as the owner printed it"
         ) from None
-    if invitations.matches_certificate(fingerprint, own_certificate):
+    if tokens.matches_certificate(fingerprint, own_certificate):
         raise Rejected(
             "INVALID_REQUEST",
             "the token was made on this machine, and lets another one in",

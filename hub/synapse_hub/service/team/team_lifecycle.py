@@ -33,8 +33,8 @@ async def init(services: Services, body: TeamInitBody, open_for_peers: OpenForPe
         await services.check_team_file()
         before, governed = team.settings, services.hub.state.team.governed.get(body.namespace)
         if body.namespace not in before.namespaces:
-            # Revoke the invitations that remain from an earlier team of the same name.
-            await team_admission.revoke(services, body.namespace)
+            # Revoke the tokens that remain from an earlier team of the same name.
+            await team_admission.revoke(services, body.namespace, lambda _: True)
             # The journal knows the team, but hub.toml has lost it. Restore its remotes.
             if governed and not body.remotes:
                 body = msgspec.structs.replace(body, remotes=governed.remotes)
@@ -234,7 +234,8 @@ async def remove(services: Services, namespace: str, hub: str, *, leaves: bool) 
             )
         if not leaves:
             # Otherwise the removed hub could join again with its old token.
-            revoked = await team_admission.revoke(services, namespace, services.team.peers[hub].key)
+            key = services.team.peers[hub].key
+            revoked = await team_admission.revoke(services, namespace, lambda invitation: key in invitation.used_by)
         await services.change_team(joining.without(services.team.settings, namespace, hub))
     reason = f"{hub} left the team" if leaves else f"{hub} was removed from the team"
     released = [] if was_transferred else await take_from_machine(services, namespace, hub, reason)

@@ -6,6 +6,8 @@ durable log (the "journal") records them too.
 """
 
 import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
 
 from msgspec.structs import replace
 
@@ -15,16 +17,24 @@ from synapse_git.base.constants import OWNER_VERDICT_DEADLINE_SECONDS
 from synapse_git.base.unchecked_changes import SEE_STATUS
 from synapse_git.protocol.teams import NamespaceStatus, PeerStatus, Standing, TeamProblem, TeamStatus
 from synapse_hub import hub_config
+from synapse_hub.core.refusals import Rejected
 from synapse_hub.peers import addresses, dismissal
 from synapse_hub.peers.feed_client import Follower
+from synapse_hub.peers.invitations import OpenInvitation
 from synapse_hub.peers.membership import Ownership
 from synapse_hub.service.services import Services
+from synapse_hub.service.team import team_admission
 
 
 async def status(services: Services) -> TeamStatus:
     """Build the reply to ``GET /v2/team``."""
     # A warning if hub.toml has changed since the hub read it, or else ''.
     config_warning = await asyncio.to_thread(services.team.unread_change)
+    tokens = []
+    # The status must be available when the store of tokens is not. A standby's store may be a database that hangs.
+    if services.team.owned() and not services.hub.behind:
+        with suppress(Rejected):
+            tokens = await team_admission.read_only_tokens(services)
     # `owners` is set if several hubs share this hub's journal in a database. One leads, and the others stand by.
     file, owners, now = services.team.settings, services.team.owners, services.hub.now()
     return TeamStatus(
@@ -38,7 +48,7 @@ async def status(services: Services) -> TeamStatus:
         hubs=owners.known if owners else (),
         database=owners.database if owners else None,
         peers=[_peer(services, name) for name in file.peers],
-        namespaces=[_namespace(services, name) for name in services.team.known()],
+        namespaces=[_namespace(services, name, tokens) for name in services.team.known()],
         # The number of claims that this hub's agents hold at other hubs.
         receipts=sum(1 for _ in services.leases.own(now)),
         now=now,
@@ -74,7 +84,7 @@ def _standing(follower: Follower) -> Standing:
     return "unreachable" if follower.outage else "starting"
 
 
-def _namespace(services: Services, name: str) -> NamespaceStatus:
+def _namespace(services: Services, name: str, tokens: Sequence[OpenInvitation]) -> NamespaceStatus:
     entry, ownership = services.team.settings.namespaces.get(name), services.team.resolve(name)
     governed = services.hub.state.team.governed
     # If hub.toml has lost the namespace, use the journal's record of it, which is in `governed`.
@@ -89,6 +99,7 @@ def _namespace(services: Services, name: str) -> NamespaceStatus:
         members=entry.members if entry and entry.owner == services.team.id else (),
         detail=ownership.refusal.detail if ownership.refusal else "",
         problem=_problem(services, name, ownership),
+        read_only_until=[token.expires_at for token in tokens if token.namespace == name],
     )
 
 
