@@ -89,7 +89,9 @@ def _of_repository(
         # An id that begins with `dir:` stands for a worktree that only Git lists.
         if row.repository == repository and (row.worktree in ids.values() or row.worktree.startswith("dir:")):
             rows[os_paths.from_wire(row.root)] = row
-    items = {item.id: item for item in view.needs_you if item.repository == repository}
+    # If the hub does not know the repository, it lists colleagues' messages under ''.
+    own_items = (item for item in view.needs_you if item.repository in (repository, ""))
+    items = {item.id: structs.replace(item, repository=repository) for item in own_items}
     if repository and not (rows and layout.has_guard(repository)):
         states, reader = {}, Reader.of(context)
         with suppress(CheckoutError):  # then the worktrees are shown without their commits

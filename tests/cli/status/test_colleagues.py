@@ -15,6 +15,7 @@ def test_status_counts_colleagues_claims_and_lists_their_unread_message(box, tmp
         until(lambda: "Needs you" in b.synapse("status").out)
         assert '"who takes [2J the cart?"' in b.synapse("status").out
         assert [item["kind"] for item in hub_client.query(b.env, "/v2/overview").document["needs_you"]] == ["message"]
+        assert "sent you 1 message" in b.done("synapse-git", "status", cwd=b.init("../unknown"))
         b.done("sh", "-ec", "synapse-git inbox; synapse-git ack")
         assert "Needs you" not in b.synapse("status").out
 

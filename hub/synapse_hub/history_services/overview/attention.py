@@ -120,7 +120,7 @@ class Attention:
         locations = {worktree: place for worktree, place in details.locations.items() if place.repository}
         repositories = sorted({place.repository for place in locations.values()})
         conflicts = {one: self._checkouts.predicted.get(one, ()) for one in repositories}
-        messages = self._messages(repositories) if reader.is_person(asker) else []
+        messages = self._messages(repositories or [""]) if reader.is_person(asker) else []
 
         def read(repository: str) -> list[Item]:
             return _backlog(repository, reader, partial(details.branches_of, repository))
