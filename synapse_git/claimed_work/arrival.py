@@ -18,6 +18,9 @@ from synapse_git.repo.commit_graph import CommitGraph
 # A run has at most this many changes, unless it begins with the first one.
 _LONGEST_RUN = 20
 
+# What each change is recognised by: its digest as a whole, and its hunks in part.
+type _Traits = Mapping[Change, set[str | bytes]]
+
 
 class _FileHistory(NamedTuple):
     """The base's ``steps`` on a reported ``file``, oldest first. ``has_commits``: the base has gained her commits."""
@@ -50,9 +53,10 @@ def arrived_files(
     histories = _histories(repository, reports, tips)
     in_doubt = (history for of_report in histories.values() for history in of_report if not history.ends_as_reported)
     runs = [run for history in in_doubt for _, _, run in history.runs()]
-    digests = file_changes.digests(repository, [*runs, *map(Change.undone, runs)])
+    hunks = file_changes.hunks(repository, [*runs, *map(Change.undone, runs)])
+    traits: _Traits = {run: {file_changes.digest(run, hunks[run]), *hunks[run]} for run in hunks}
     return {
-        report: {history.file for history in of_report if history.ends_as_reported or _has_arrived(history, digests)}
+        report: {history.file for history in of_report if history.ends_as_reported or _has_arrived(history, traits)}
         for report, of_report in histories.items()
     }
 
@@ -91,19 +95,19 @@ def _since_report(
         yield _FileHistory(file, [step for step in steps[file.version.path] if is_gained(step.span[1])], has_commits)
 
 
-def _has_arrived(history: _FileHistory, digests: Mapping[Change, str]) -> bool:
+def _has_arrived(history: _FileHistory, traits: _Traits) -> bool:
     """Return true if a run has brought the reported change, and no later run has undone any of it."""
     reported = {history.file.version, history.file.digest} - {""}
-    arrivals = [last for _, last, run in history.runs() if not reported.isdisjoint((run.after, digests[run]))]
+    arrivals = [last for _, last, run in history.runs() if not reported.isdisjoint((run.after, *traits[run]))]
     if arrivals:
-        return not _is_undone_after(max(arrivals), history, digests)
+        return not _is_undone_after(max(arrivals), history, traits)
     # Whoever merged her commits may have resolved a conflict, or added commits. Then any step may be the merge.
     steps = range(len(history.steps))
-    return history.has_commits and bool(steps) and not any(_is_undone_after(step, history, digests) for step in steps)
+    return history.has_commits and bool(steps) and not any(_is_undone_after(step, history, traits) for step in steps)
 
 
-def _is_undone_after(step: int, history: _FileHistory, digests: Mapping[Change, str]) -> bool:
-    """Return true if a run after ``step`` restores an earlier version, or is the opposite of an earlier run."""
-    earlier = {*(run.before, digests[run]) for _, last, run in history.runs() if last <= step} | {history.file.digest}
-    later = {*(run.after, digests[run.undone()]) for first, _, run in history.runs() if first > step}
+def _is_undone_after(step: int, history: _FileHistory, traits: _Traits) -> bool:
+    """Return true if a run after ``step`` restores an earlier version, or reverts a hunk of an earlier run."""
+    earlier = {*(run.before, *traits[run]) for _, last, run in history.runs() if last <= step} | {history.file.digest}
+    later = {*(run.after, *traits[run.undone()]) for first, _, run in history.runs() if first > step}
     return bool(earlier & later - {""})

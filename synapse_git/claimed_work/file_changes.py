@@ -69,36 +69,42 @@ def in_spans(
 
 def digests(repository: git.Access, changes: Collection[Change]) -> dict[Change, str]:
     """Return the digest of each change. It is '' for a binary file, and if a partial clone lacks the content."""
+    return {change: digest(change, found) for change, found in hunks(repository, changes).items()}
+
+
+def hunks(repository: git.Access, changes: Collection[Change]) -> dict[Change, list[bytes]]:
+    """Return the hunks of each change, without their headers."""
     spans_by_path = defaultdict[str, dict[tuple[str, str], Span]](dict)
     for change in changes:
         spans_by_path[change.after.path][change.before.oid, change.after.oid] = change.span
-    lines_by_blobs: dict[tuple[str, str], bytes] = {}
+    by_blobs: dict[tuple[str, str], list[bytes]] = {}
     for paths in batched(sorted(spans_by_path), _MAX_PATHSPECS, strict=False):
         spans = {*spans_by_path[path].values() for path in paths}
         printed = _compare(repository, spans, ("-r", "--no-commit-id", *_PATCH), paths, ok=(0, _LACKS_OBJECT))
-        lines_by_blobs |= _changed_lines(printed)
-    return {change: _digest(change, lines_by_blobs.get((change.before.oid, change.after.oid))) for change in changes}
+        by_blobs |= _parse_hunks(printed)
+    return {change: by_blobs.get((change.before.oid, change.after.oid), []) for change in changes}
 
 
-def _digest(change: Change, lines: bytes | None) -> str:
+def digest(change: Change, its_hunks: Collection[bytes]) -> str:
+    """Return the digest of a change whose `hunks` are known."""
     before, after = change.before, change.after
     changes_only_mode = before.oid == after.oid and before.mode != after.mode
-    if not (lines or changes_only_mode):
+    if not (its_hunks or changes_only_mode):
         return ""
     modes = f"{before.mode}>{after.mode}" if before.mode != after.mode else ""
-    return hashlib.sha256(modes.encode() + b"\n" + (lines or b"")).hexdigest()[:32]
+    return hashlib.sha256(modes.encode() + b"\n" + b"\n".join(its_hunks)).hexdigest()[:32]
 
 
-def _changed_lines(patch: bytes) -> dict[tuple[str, str], bytes]:
-    """Map the old and the new object id of each file in a patch to its lines, without the headers of the hunks."""
+def _parse_hunks(patch: bytes) -> dict[tuple[str, str], list[bytes]]:
+    """Map the old and the new object id of each file in a patch to its hunks, without their headers."""
     found = {}
     for section in patch.removesuffix(b"\n").split(b"\ndiff --git "):
-        header, _, hunks = section.partition(b"\n@@")
-        if hunks and (blobs := _BLOBS.search(header)):
+        header, _, body = section.partition(b"\n@@")
+        if body and (blobs := _BLOBS.search(header)):
             old, new = (oid.decode() if oid.strip(b"0") else "" for oid in blobs.groups())
             # With `diff.suppressBlankEmpty`, an empty line of context lacks its leading space.
-            lines = (line or b" " for line in hunks.split(b"\n")[1:] if not line.startswith(b"@@"))
-            found[old, new] = b"\n".join(lines)
+            body = b"\n".join(line or b" " for line in body.split(b"\n"))
+            found[old, new] = [hunk.partition(b"\n")[2] for hunk in body.split(b"\n@@")]
     return found
 
 

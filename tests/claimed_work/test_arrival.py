@@ -46,6 +46,15 @@ def test_a_revert_takes_the_work_back_until_it_is_reverted_too(proposed, how):
     assert is_proved()
 
 
+@pytest.mark.parametrize("how", ["merge", "squash"])
+def test_a_revert_of_one_of_her_commits_takes_the_work_back(proposed, how):
+    forge, _, is_proved = proposed
+    forge.sh(MERGES[how].format("work") + " && git revert --no-edit work~")
+    assert not is_proved()
+    forge.sh("git revert --no-edit HEAD")
+    assert is_proved()
+
+
 def test_a_part_of_the_work_proves_nothing(proposed):
     forge, _, is_proved = proposed
     forge.sh("git cherry-pick work~")
