@@ -152,7 +152,7 @@ class Project(Clone):
             != self.changed_lines(request.before, request.merge.id, path)
         ]
         if not differing:
-            return "the merge has her very lines"
+            return "the merge has her lines, but beside other ones, as after a resolved conflict"
         if request.own.id != request.head:
             return f"commits that she never fetched have altered her change of {', '.join(differing)}"
         return f"the merge has altered her change of {', '.join(differing)}"

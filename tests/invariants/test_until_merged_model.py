@@ -197,8 +197,8 @@ class Play:
         if is_awake:
             moment = self.fetched[self.holder]
             if self.holder.look():
-                assert self.has_worked, self.story
-                assert self.owed <= self.mains[moment], self.story
+                assert self.has_worked, str(self.story)
+                assert self.owed <= self.mains[moment], str(self.story)
                 return True
             self.owed -= self.mains[moment]
             self.reported = set(self.owed), moment
@@ -207,8 +207,8 @@ class Play:
         owed, moment = self.reported
         fetched = self.mains[max(moment, self.fetched[self.bob])]
         # A mark that the holder has seen on main is no longer owed. After a revert, main may get it once more.
-        assert owed or fetched - self.mains[moment], self.story
-        assert owed <= fetched, self.story
+        assert owed or fetched - self.mains[moment], str(self.story)
+        assert owed <= fetched, str(self.story)
         return True
 
     def run(self):
@@ -287,7 +287,7 @@ class TeamPlay(Play):
         if any(not claim.get("merged") for claim in hub_client.claims(self.owner.env)):
             self.owed -= self.mains[self.fetched[self.holder]]
             return False
-        assert any(self.owed <= self.mains[moment] for moment in self.fetched.values()), self.story
+        assert any(self.owed <= self.mains[moment] for moment in self.fetched.values()), str(self.story)
         return True
 
 
