@@ -15,7 +15,7 @@ from tests.faults.scale import LONG, times
 from tests.hub.guard.claims import claimed_clones
 from tests.hub.guard.claims.claimed_clones import MERGES, Clone
 from tests.hub.team.hosts import Host, join, start_team
-from tests.support.waiting import settle
+from tests.support.waiting import settle, until
 
 PLAYS, STEPS = (200 if LONG else 12), 12
 DELETABLE = ("src/b.txt", "src/c.txt")
@@ -270,6 +270,13 @@ class TeamPlay(Play):
             self.owed &= self.marks(self.holder, self.branch)
         self.givers_branch = ""
         super().add(mark)
+        # A hub learns of a commit by polling. Until it has reported that, a merge of the earlier work ends the claim.
+        until(lambda: self.branch in self.claim(self.holder.host).get("kept_by", {}).get("branches", ()))
+        until(lambda: self.claim(self.owner)["report"]["has_further_work"])
+
+    def claim(self, host):
+        (only,) = hub_client.claims(host.env)
+        return only
 
     def commit_at_once(self):
         """The hubs are always awake, so `run` must get to look between the fetch and the commit."""
