@@ -209,6 +209,15 @@ def test_the_givers_merge_does_not_end_a_claim_with_the_recipients_work(box, tea
     assert claims(owner)[0]["kept_by"] == {"branches": ["more"], "uncommitted": []}
 
 
+def test_the_recipients_commit_is_reported_however_long_its_message_takes(team):
+    owner, member = team
+    member.done("synapse-git", "handoff", f"{owner.name}/cy", "-t", "basket", agent="ana")
+    settle(owner)
+    script = "git switch -qc more && echo mine >>src/a.py && git commit -qaem mine"
+    owner.done("sh", "-c", script, agent="cy", env={"GIT_EDITOR": "sleep 5 #"})
+    until(lambda: claims(owner)[0]["kept_by"]["branches"] == ["more"] and report(owner)["has_further_work"])
+
+
 def test_the_last_report_stands_when_its_clone_is_gone(box, team):
     owner, member = team
     shutil.rmtree(member.repo / ".git")
