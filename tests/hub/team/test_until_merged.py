@@ -213,7 +213,8 @@ def test_the_recipients_commit_is_reported_however_long_its_message_takes(team):
     owner, member = team
     member.done("synapse-git", "handoff", f"{owner.name}/cy", "-t", "basket", agent="ana")
     settle(owner)
-    script = "git switch -qc more && echo mine >>src/a.py && git commit -qaem mine"
+    # No file changes on the disk, so only the commit shows where the recipient works.
+    script = "git switch -qc more && git rm -q --cached src/a.py && git commit -qem mine"
     owner.done("sh", "-c", script, agent="cy", env={"GIT_EDITOR": "sleep 5 #"})
     until(lambda: claims(owner)[0]["kept_by"]["branches"] == ["more"] and report(owner)["has_further_work"])
 
