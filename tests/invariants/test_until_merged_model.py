@@ -11,7 +11,7 @@ import random
 import pytest
 
 from synapse_git.client import hub_client
-from tests.faults.scale import LONG, times
+from tests.faults.scale import LONG, long_only
 from tests.hub.guard.claims import claimed_clones
 from tests.hub.guard.claims.claimed_clones import MERGES, Clone
 from tests.hub.team.hosts import Host, join, start_team
@@ -303,8 +303,9 @@ def test_no_claim_ends_while_the_base_lacks_its_work(tmp_path):
     assert sum(ended) >= PLAYS / 2
 
 
+@long_only
 @pytest.mark.hub
-@pytest.mark.parametrize("seed", range(times(2, 30)))
+@pytest.mark.parametrize("seed", range(30))
 def test_no_claim_ends_early_in_a_team_that_hands_it_on(tmp_path, seed):
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b:
         play = TeamPlay(tmp_path / "git", [a, b], seed)
