@@ -21,6 +21,7 @@ from synapse_hub.core import path_index
 from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.core.state import State
+from synapse_hub.peers import dismissal
 from synapse_hub.service.callers import deciding_peer
 from synapse_hub.service.services import Services
 from synapse_hub.service.team import claimed_changes, colleagues_claims, owner_sync
@@ -83,8 +84,9 @@ async def _to_check(services: Services, namespace: str, *, takes_last_known: boo
     if not services.claims.is_in_team(namespace):
         raise Rejected("INVALID_REQUEST", "this machine is in no team of that name", "See: synapse-git team status")
     no_answer = await owner_sync.catch_up(services, namespace)
-    # An owner that is too old, or that disputes who owns the team, is not just away.
-    if no_answer and (no_answer.reason == "CONTESTED" or not takes_last_known):
+    is_removed = no_answer == dismissal.refusal(services.team.resolve(namespace).owner, namespace)
+    # An owner that is too old, disputes who owns the team, or has removed this machine, is not just away.
+    if no_answer and (no_answer.reason == "CONTESTED" or is_removed or not takes_last_known):
         raise Rejected.of(no_answer)
     listed = claimed_changes.claims_to_check(services, namespace)
     return responses.current(services.hub, {"claims": listed, "next": None, "is_current": not no_answer})

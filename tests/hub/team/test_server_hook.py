@@ -137,6 +137,11 @@ def test_a_hook_that_knows_no_team_lets_nothing_reach_main(site):
     assert "git config synapse.namespace" in (refused := push(site.outsider, "src/b.py")).err and refused.code == 1
 
 
+def test_a_server_that_was_removed_from_the_team_lets_nothing_reach_main(site):
+    site.owner.done("synapse-git", "team", "remove", NAMESPACE, "b")
+    assert "has removed this machine" in (refused := push(site.outsider, "src/a.py")).err and refused.code == 1
+
+
 def test_a_server_outside_the_team_checks_with_a_token(site, tmp_path):
     site.server.done("git", "config", "--unset", "synapse.namespace", cwd=site.repository)
     with Box(tmp_path / "git") as account:
