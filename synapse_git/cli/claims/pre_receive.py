@@ -18,7 +18,7 @@ from synapse_git.claimed_work.recognition import Trespass, Update
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
-from synapse_git.repo import git, git_config, mainlines, refs, settings
+from synapse_git.repo import ancestry, git, git_config, mainlines, refs, settings
 from synapse_git.repo.branch_refs import LOCAL
 lazy from synapse_git.client import owner_connection
 
@@ -30,7 +30,7 @@ def check(context: Context, owner_url: str | None) -> int:
     # Anybody who may push can push a `refs/replace/` ref, which would make one commit look like another.
     repository = git.Access({**context.env, "LC_ALL": "C", "GIT_NO_REPLACE_OBJECTS": "1"}, ("-C", context.directory))
     git_dir = git.output(repository, "rev-parse", "--path-format=absolute", "--git-common-dir")
-    updates = dict(_long_lived_updates(git_dir, os.fsdecode(sys.stdin.buffer.read())))
+    updates = dict(_long_lived_updates(repository, git_dir, os.fsdecode(sys.stdin.buffer.read())))
     if refusal := updates and _refusal(repository, updates, _list_claims(context, git_dir, owner_url)):
         context.answer(refusal, "\n".join(texts.refusal(refusal)))
         return EXIT_REFUSED
@@ -39,8 +39,8 @@ def check(context: Context, owner_url: str | None) -> int:
     return 0
 
 
-def _long_lived_updates(git_dir: str, hook_input: str) -> Iterator[tuple[str, Update]]:
-    """Yield the name and the move of each long-lived branch. Creating or deleting a branch changes no file."""
+def _long_lived_updates(repository: git.Access, git_dir: str, hook_input: str) -> Iterator[tuple[str, Update]]:
+    """Yield the name and the move of each long-lived branch. Deleting a branch changes no file."""
     # Clones take the server's HEAD for their main branch, whatever its name.
     lines, default = mainlines.read(git_dir), refs.branch(git_dir)
     # Git gives the hook at least one line. If there is none, another program has read them, and nothing may pass.
@@ -53,7 +53,12 @@ def _long_lived_updates(git_dir: str, hook_input: str) -> Iterator[tuple[str, Up
             ref = lines.refs[ref].leads_to or ref
         branch = ref.removeprefix(LOCAL)
         is_long_lived = ref.startswith(LOCAL) and (branch == default or lines.is_long_lived(branch))
-        if is_long_lived and old.strip("0") and new.strip("0"):
+        if not (is_long_lived and new.strip("0")):
+            continue
+        # A new branch is checked from where it leaves main, since main may later take whatever it has changed.
+        if lines.main and not old.strip("0"):
+            old = ancestry.merge_base(repository, lines.main.published.commit, new)
+        if old.strip("0"):
             update = Update.of(lines, LOCAL, branch, old, new)
             yield branch, update._replace(main=default) if default in update.branches else update
 

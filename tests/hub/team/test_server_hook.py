@@ -97,6 +97,19 @@ def test_each_long_lived_branch_is_checked(site):
     assert_passes(site.outsider.git("push", "-q", "origin", ":release/1.0"))
 
 
+def test_a_new_long_lived_branch_cannot_bring_a_change_of_a_claimed_file(site):
+    assert_refused(push(site.outsider, "src/a.py", "heads/release/2.1"))
+    assert_passes(push(site.outsider, "src/b.py", "heads/release/2.1"))
+
+
+def test_a_new_long_lived_branch_may_start_from_an_old_commit_or_another_such_branch(site):
+    assert_passes(push(site.outsider, "docs/guide.md"))
+    assert_passes(push(site.outsider, "docs/guide.md", "heads/develop"))
+    site.owner.done("synapse-git", "claim", "docs", agent="ana")
+    assert_passes(push(site.outsider, "src/b.py", "heads/release/1.0", start="origin/main~"))
+    assert_passes(push(site.outsider, "src/b.py", "heads/release/2.0", start="origin/develop"))
+
+
 def test_a_forced_push_cannot_drop_a_change_of_a_claimed_file(site):
     assert_passes(push(site.outsider, "docs/guide.md"))
     site.owner.done("synapse-git", "claim", "docs", agent="ana")
