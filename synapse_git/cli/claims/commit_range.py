@@ -25,7 +25,8 @@ def check(context: Context, given: str, owner_url: str | None) -> int:
         raise CheckoutError(f"{texts.safe(given)} has no merge base. In a shallow clone, run: git fetch --unshallow")
     if base == end:
         raise UsageError(f"{texts.safe(given)} has no commits, so nothing was checked. Name the base first")
-    lines = mainlines.read(here.common_dir)
+    # The checkout may have the very commits that are checked. If their branch counted as long-lived, they would pass.
+    lines = mainlines.read(here.common_dir, ignores_checkout=True)
     remote = next(iter(team_remotes.names(here, lines)), "origin")
     update = recognition.Update.of(lines, f"{FETCHED}{remote}/", "", start, end)._replace(old=base)
     if owner_url:

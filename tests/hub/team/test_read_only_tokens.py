@@ -110,6 +110,19 @@ def test_the_commands_of_the_manuals_jobs_need_no_checkout(owner, runner, upstre
     assert claimed.code == 1 and "SCOPE_CONFLICT" in claimed.out, claimed.text
 
 
+@pytest.mark.parametrize("way", ["settings", "no known main"])
+def test_a_request_that_is_checked_out_is_not_long_lived(owner, runner, way):
+    url, token = invite(owner, "--read-only")
+    runner.done("git", "push", "-q", "origin", "claimed", "main:primary")
+    runner.done("git", "switch", "-q", "claimed")
+    if way == "settings":
+        runner.write(".synapse.toml", '[land]\nbases = ["claimed"]\n')
+    else:
+        runner.done("sh", "-ec", "git remote set-head origin -d; git branch -D main; git branch -rD origin/main")
+    refused = runner.synapse("check", "--commits", "origin/primary..HEAD", "--owner", url, env={"SYNAPSE_TOKEN": token})
+    assert refused.code == 1 and "SCOPE_CONFLICT" in refused.out, refused.text
+
+
 def test_a_token_shows_only_its_teams_explicit_claims_without_notes(owner):
     owner.done("synapse-git", "send", "--to", "bob", "hello", agent="ana")
     edit = {"agent": "bob", "namespace": NAMESPACE, "paths": ["src/b.py"], "claim": True}
