@@ -96,7 +96,7 @@ def _wrong_certificate(url: str, certificate: bytes) -> str:
     if tokens.COMMON_NAME.encode() in certificate:
         return (
             f"the hub at {url} is not the hub that gave the token out. Nothing was sent to it. "
-            "Get a new token from `team invite` on the owner"
+            "Use the URL that was printed with the token, or get a new token on the owner"
         )
     return (
         f"the certificate at {url} is not a hub's, so that is a proxy that ends TLS, or another server. Nothing was "
