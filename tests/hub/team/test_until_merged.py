@@ -209,13 +209,15 @@ def test_the_givers_merge_does_not_end_a_claim_with_the_recipients_work(box, tea
     assert claims(owner)[0]["kept_by"] == {"branches": ["more"], "uncommitted": []}
 
 
-def test_the_recipients_commit_is_reported_however_long_its_message_takes(team):
+def test_the_recipients_commit_is_reported_however_long_its_hooks_take(team):
     owner, member = team
     member.done("synapse-git", "handoff", f"{owner.name}/cy", "-t", "basket", agent="ana")
     settle(owner)
     # No file changes on the disk, so only the commit shows where the recipient works.
-    script = "git switch -qc more && git rm -q --cached src/a.py && git commit -qem mine"
-    owner.done("sh", "-c", script, agent="cy", env={"GIT_EDITOR": "sleep 5 #"})
+    script = "git switch -qc more && git rm -q --cached src/a.py && git commit -qm mine"
+    with (owner.repo / ".git/hooks/commit-msg").open("a") as hook:
+        hook.write("sleep 5\n")
+    owner.done("sh", "-c", script, agent="cy")
     until(lambda: claims(owner)[0]["kept_by"]["branches"] == ["more"] and report(owner)["has_further_work"])
 
 
