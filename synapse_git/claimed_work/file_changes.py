@@ -2,7 +2,7 @@
 
 Two changes are the same if their "digests" are. A digest covers the changed lines, one line of context, and any change
 of mode, but no line numbers. Git cannot merge changes of adjacent lines, so a clean merge or rebase keeps the digest.
-Functions may raise `CheckoutError`.
+Run Git in the git dir, where it reads no checkout's `.gitattributes`. Functions may raise `CheckoutError`.
 """
 
 import hashlib
@@ -119,4 +119,6 @@ def _compare(
     lines = "".join(f"{new} {old}\n" for old, new in spans)
     pathspecs = (f":(top,literal){path}" for path in paths)
     arguments = ["diff-tree", "--stdin", "--no-renames", *options, "--", *pathspecs]
-    return git.run_with_input([*repository.options, *arguments], repository.env, lines.encode(), ok=ok)
+    # Git would read `.gitattributes` from the index, and treat a lock file that is marked `-diff` as binary.
+    env = {**repository.env, "GIT_INDEX_FILE": ""}
+    return git.run_with_input([*repository.options, *arguments], env, lines.encode(), ok=ok)

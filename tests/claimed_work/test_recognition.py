@@ -34,7 +34,7 @@ def refused(forge, script, *claims, target="main"):
     old = forge.sh(f"git rev-parse {target}").strip()
     new = forge.sh(f"git switch -q --detach {old} && ({script}) >&2 && git rev-parse HEAD && git switch -q main")
     update = recognition.Update.of(mainlines.read(f"{forge.root}/.git"), LOCAL, target, old, new.strip())
-    return [*found.paths for found in recognition.trespasses(git.offline(str(forge.root)), update, claims)]
+    return [*found.paths for found in recognition.trespasses(git.offline(f"{forge.root}/.git"), update, claims)]
 
 
 def replacing(line, text="changed", path="src/a.txt"):
@@ -64,6 +64,15 @@ def test_anything_but_her_change_is_refused(proposed, script):
 def test_the_digest_is_enough_when_her_branch_is_gone(proposed):
     forge, holder = proposed
     forge.sh("git branch -qD work && git reflog expire --expire=now --all && git gc -q --prune=now")
+    assert not refused(forge, replacing(10), claim_of(holder))
+
+
+def test_her_change_of_a_text_file_that_is_marked_as_binary_passes(proposed):
+    forge, holder = proposed
+    holder.sh(f"echo '*.txt -diff' >.gitattributes && git add . && git commit -qm attributes && {PUSH}")
+    holder.look()
+    forge.sh("git cherry-pick work && git branch -qD work && git reflog expire --expire=now --all")
+    forge.sh("git gc -q --prune=now")
     assert not refused(forge, replacing(10), claim_of(holder))
 
 

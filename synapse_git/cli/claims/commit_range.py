@@ -34,7 +34,7 @@ def check(context: Context, given: str, owner_url: str | None) -> int:
     else:
         listing = context.query("/v2/claims", namespace=here.namespace(), machines="all").document
     # A runner's partial clone may have to fetch the content of the files that are compared.
-    repository = git.Access(git.scrubbed(context.env), ("-C", here.root))
+    repository = git.Access(git.scrubbed(context.env), ("-C", here.common_dir))
     found = recognition.trespasses(repository, update, listing["claims"])
     verdict = recognition.verdict(found) | {"seq": listing["seq"], "now": listing["now"]}
     if found:
