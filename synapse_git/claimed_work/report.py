@@ -69,8 +69,9 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         has_further_work: the holder has changes that ``files`` lacks. They are uncommitted, unpushed, or beyond
             `MAX_REPORTED_FILES`.
         branches: the pushed branches. It is None if 0.18.0 has written the report or passed it on, since that release
-            drops this field, ``other_files`` and the digests.
+            drops this field, the following ones and the digests.
         other_files: the claimed files of the branches that are not the claim's work.
+        is_shortened: ``files`` had no room for all pushed work. A handoff sets ``has_further_work``, but not this.
     """
 
     base: str = ""
@@ -79,6 +80,7 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     has_further_work: bool = False
     branches: tuple[ReportedBranch, ...] | None = None
     other_files: tuple[ReportedFile, ...] = ()
+    is_shortened: bool = False
 
     @property
     def all_files(self) -> tuple[ReportedFile, ...]:
@@ -113,13 +115,17 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         report = self if self.fits() else replace(self, other_files=())
         while not report.fits():
             if report.files:
-                report = replace(report, files=report.files[: len(report.files) // 2], has_further_work=True)
+                half = report.files[: len(report.files) // 2]
+                report = replace(report, files=half, has_further_work=True, is_shortened=True)
             else:
                 report = replace(report, branches=(report.branches or ())[:-1])
         return report
 
     def may_be_shortened(self) -> bool:
-        """Return true if `shortened` may have left out some ``files``, which it halves."""
+        """Return true if `shortened` may have left out some ``files``."""
+        if self.branches is not None:
+            return self.is_shortened
+        # 0.18.0 drops the mark, so any list that could be the half of one that does not fit counts.
         return not replace(self, files=(*self.files, *self.files, *self.files[:1]), other_files=()).fits()
 
     def is_valid(self) -> bool:

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from synapse_git.claimed_work import tracking
-from synapse_git.claimed_work.report import ReportedBranch
+from synapse_git.claimed_work.report import ReportedBranch, ReportedFile, WorkReport
 from tests.hub.guard.claims import claimed_clones
 from tests.hub.guard.claims.claimed_clones import MERGES, covered
 
@@ -99,3 +99,9 @@ def test_reports_are_compared_by_the_fields_that_both_have(clones):
     assert report.agrees_with(as_0_18) and as_0_18.agrees_with(report)
     assert not report.agrees_with(replace(as_0_18, has_further_work=True))
     assert not report.agrees_with(replace(report, branches=()))
+
+
+@pytest.mark.parametrize(("count", "branches", "may_be"), [(512, (), False), (513, (), True), (300, None, True)])
+def test_a_long_report_counts_as_shortened_only_if_it_is_or_0_18_has_handled_it(count, branches, may_be):
+    report = WorkReport(files=tuple(ReportedFile(f"src/{number}") for number in range(count)), branches=branches)
+    assert report.shortened().may_be_shortened() == may_be
