@@ -258,3 +258,5 @@ def test_the_holder_is_not_warned_of_conflicts_in_merged_files(box, team):
         return {clash["path"] for conflict in found["conflicts"] for clash in conflict["files"]}
 
     until(lambda: conflicting_files() == {"src/b.py"})
+    listed = member.synapse("conflicts", "--all-hosts").text
+    assert "src/b.py" in listed and "src/a.py" not in listed
