@@ -11,6 +11,7 @@ may raise `CheckoutError`.
 
 from collections.abc import Callable, Collection
 from functools import cache, cached_property, partial
+from itertools import islice
 from typing import NamedTuple
 
 import msgspec
@@ -212,18 +213,22 @@ def head_of(git_dir: str) -> str:
     return LOCAL + branch if branch else reflogs.head_ref(refs.common_dir(git_dir), git_dir)
 
 
-def _note_grant(work: Work, now: Branches, git_dir: str, covered: Covered) -> None:
-    """Remember what the repository had before the claim, and let the holder's earlier pull requests pass."""
+def earlier_pushes(now: Branches, covered: Covered) -> dict[str, Push]:
+    """Return a clone's unmerged pushes of claimed files, so that the holder's earlier pull requests pass."""
+    merged = [f"^{line.published.commit}" for line in now.lines.by_name.values()]
+    commits = commit_logs.with_paths(now.common_dir, *now.last_pushes.values(), *merged) if now.last_pushes else []
+    relevant = [commit.id for commit in commits if covered(commit.paths)]
+    candidates = ref_lists.tips(now.common_dir, FETCHED, containing=relevant) if relevant else ()
+    names = {ref: now.lines.name_of(ref) for ref in now.last_pushes if ref in candidates}
+    latest = islice(names.items(), _MAX_EARLIER_PUSHES)
+    return {name: now.push(ref, name, "", now.last_pushes[ref]) for ref, name in latest}
+
+
+def _note_grant(work: Work, now: Branches, git_dir: str) -> None:
+    """Remember what the repository had before the claim."""
     work.granted_on, work.older_stashes = now.heads[git_dir], refs.stash(now.common_dir)
     others = (ref for ref in now.lines.refs.values() if ref.name.startswith(LOCAL) and ref.name != work.granted_on)
     work.older_tips = {ref.name: ref.commit for ref in others}
-    merged = [f"^{line.published.commit}" for line in now.lines.by_name.values()]
-    commits = commit_logs.with_paths(now.common_dir, *now.last_pushes.values(), *merged) if now.last_pushes else []
-    if relevant := [commit.id for commit in commits if covered(commit.paths)]:
-        candidates = ref_lists.tips(now.common_dir, FETCHED, containing=relevant)
-        for ref in [ref for ref in now.last_pushes if ref in candidates][:_MAX_EARLIER_PUSHES]:
-            name = now.lines.name_of(ref)
-            work.pushes.setdefault(name, now.push(ref, name, "", now.last_pushes[ref]))
 
 
 def _note_checkout(work: Work, now: Branches, git_dir: str, covered: Covered) -> None:
@@ -287,7 +292,7 @@ def survey(work: Work, now: Branches, covered: Covered) -> Survey:
     """Bring ``work`` up to date, and compare each of its `Work.changes` with the base."""
     for git_dir in sorted(work.git_dirs & now.heads.keys()):
         if not work.granted_on:
-            _note_grant(work, now, git_dir, covered)
+            _note_grant(work, now, git_dir)
         _note_checkout(work, now, git_dir, covered)
         work.surveyed.add(git_dir)
     for ref in [*work.branches]:
@@ -354,6 +359,9 @@ def put_aside(work: Work, now: Branches, covered: Covered) -> set[str]:
     Those are stashed after the grant, as is usual before a pull, or they are being rebased.
     """
     files = set[str]()
+    # The holder has only pushed from this clone, so its stash is not about the claim.
+    if not work.granted_on:
+        return files
     if any(map(operations.is_in_series, checkouts_with(work, now))):
         files.update(*(change.files for change in work.changes.values()))
     for entry in set(refs.stash(now.common_dir)).difference(work.older_stashes):

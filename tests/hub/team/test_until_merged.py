@@ -187,6 +187,18 @@ def test_a_push_goes_on_with_a_warning_while_the_owner_is_away(team):
     assert "has not heard" not in member.git("push", "origin", "HEAD", agent="ana").err
 
 
+def test_an_earlier_push_from_another_clone_passes_once_the_claim_covers_its_file(box, team):
+    owner, member = team
+    url = member.done("git", "remote", "get-url", "origin").strip()
+    propose = "git switch -qc typo && echo typo >>src/b.py && git commit -qam typo && git push -qu origin HEAD"
+    script = f'git clone -q "$0" ../second && cd ../second && synapse-git install && {propose}'
+    member.done("sh", "-c", script, url, agent="ana")
+    member.done("synapse-git", "claim", "src/b.py", "-t", "basket", "--until-merged", agent="ana")
+    owner.done("git", "fetch", "-q")
+    until(lambda: report(owner)["other_files"])
+    assert owner.synapse("check", "--commits", "origin/main..origin/typo").code == 0
+
+
 def test_the_last_report_stands_after_a_handoff(box, team):
     owner, member = team
     member.done("synapse-git", "handoff", f"{owner.name}/cy", "-t", "basket", agent="ana")

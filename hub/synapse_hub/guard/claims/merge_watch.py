@@ -60,6 +60,7 @@ class _Watched:
     Attributes:
         noted: what the holder has done since the last look: a git dir, and the ref and id of a commit, if any.
         pushed: the pushes since the last look: a common dir, and the pushes by the name of the remote branch.
+        scope: the claim's paths when the clones were last searched for earlier pushes.
         stamp: what the last look depended on.
         report, kept_by, is_merged: the results of the last look.
         proved: the claim as it was when its report proved the merge.
@@ -71,6 +72,7 @@ class _Watched:
     lock: threading.Lock = field(default_factory=threading.Lock)
     noted: list[tuple[str, str, str]] = field(default_factory=list)
     pushed: list[tuple[str, dict[str, Push]]] = field(default_factory=list)
+    scope: object = None
     stamp: object = None
     looked_at: float = 0.0
     ends_at_merge: bool = False
@@ -307,6 +309,10 @@ class MergeWatch(KnownMerges):
             if (root := checkout.work_tree(git_dir, os.environ)) != git_dir:
                 yield self._checkouts.at(root)
 
+    def _open_clones(self, common_dirs: Iterable[str]) -> Iterator[Checkout]:
+        """Yield one checkout of each clone that still has one."""
+        return filter(None, (next(self._open(*checkout.all_git_dirs(path)), None) for path in common_dirs))
+
     def _clones(self, namespace: str) -> list[str]:
         """List the common dirs of this machine's clones of a project."""
         entries = self._services.hub.state.worktrees.values()
@@ -333,6 +339,12 @@ class MergeWatch(KnownMerges):
 
     def _look(self, claim: Claim, watched: _Watched, this_round: _Round) -> None:
         """Find the claim's work in each repository, and draw the conclusions."""
+        if claim.report and watched.scope != claim.paths:
+            watched.scope = claim.paths
+            for clone in self._open_clones(self._clones(claim.namespace)):
+                if pushes := tracking.earlier_pushes(this_round.branches(clone), partial(_covered, claim, clone)):
+                    work = watched.works.setdefault(checkout.shared(clone.git_dir), Work())
+                    work.pushes = pushes | work.pushes
         found, present = _Findings(), [*filter(os.path.isdir, watched.works)]
         for common_dir in present:
             work = watched.works[common_dir]
@@ -425,8 +437,7 @@ class MergeWatch(KnownMerges):
             watched.is_merged, watched.proved = True, claim
 
     def _is_merged_in(self, clones: Collection[str], report: WorkReport, this_round: _Round) -> bool:
-        opened = (next(self._open(*checkout.all_git_dirs(common_dir)), None) for common_dir in clones)
-        return any(reporting.proves_merge(report, this_round.branches(here)) for here in opened if here)
+        return any(reporting.proves_merge(report, this_round.branches(here)) for here in self._open_clones(clones))
 
     # ---- telling the hub that has granted the claim ----
 

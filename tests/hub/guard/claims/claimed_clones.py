@@ -58,6 +58,8 @@ class Holder(Clone):
         """Update the report, and return true if the committed work is merged. The hub restarts before each look."""
         self.work = msgspec.convert(json.loads(json.dumps(msgspec.to_builtins(self.work))), Work)
         now = self.branches(is_in_team=is_in_team)
+        if not self.work.granted_on:
+            self.work.pushes |= tracking.earlier_pushes(now, covered)
         found = tracking.survey(self.work, now, covered)
         self.report = reporting.write(self.work, now, found.by_ref, covered)
         return bool(found.changed) and not found.unmerged and not tracking.put_aside(self.work, now, covered)
