@@ -71,7 +71,7 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         branches: the pushed branches. It is None if 0.18.0 has written the report or passed it on, since that release
             drops this field, the following ones and the digests.
         other_files: the claimed files of the branches that are not the claim's work.
-        is_shortened: ``files`` had no room for all pushed work. A handoff sets ``has_further_work``, but not this.
+        is_incomplete: ``files`` had no room for all pushed work, or the claim was handed on with further work.
     """
 
     base: str = ""
@@ -80,7 +80,7 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     has_further_work: bool = False
     branches: tuple[ReportedBranch, ...] | None = None
     other_files: tuple[ReportedFile, ...] = ()
-    is_shortened: bool = False
+    is_incomplete: bool = False
 
     @property
     def all_files(self) -> tuple[ReportedFile, ...]:
@@ -116,15 +116,15 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         while not report.fits():
             if report.files:
                 half = report.files[: len(report.files) // 2]
-                report = replace(report, files=half, has_further_work=True, is_shortened=True)
+                report = replace(report, files=half, has_further_work=True, is_incomplete=True)
             else:
                 report = replace(report, branches=(report.branches or ())[:-1])
         return report
 
-    def may_be_shortened(self) -> bool:
-        """Return true if `shortened` may have left out some ``files``."""
-        if self.branches is not None:
-            return self.is_shortened
+    def may_be_incomplete(self) -> bool:
+        """Return true if ``files`` may lack work that a new holder cannot report."""
+        if self.is_incomplete or self.branches is not None:
+            return self.is_incomplete
         # 0.18.0 drops the mark, so any list that could be the half of one that does not fit counts.
         return not replace(self, files=(*self.files, *self.files, *self.files[:1]), other_files=()).fits()
 

@@ -104,4 +104,4 @@ def test_reports_are_compared_by_the_fields_that_both_have(clones):
 @pytest.mark.parametrize(("count", "branches", "may_be"), [(512, (), False), (513, (), True), (300, None, True)])
 def test_a_long_report_counts_as_shortened_only_if_it_is_or_0_18_has_handled_it(count, branches, may_be):
     report = WorkReport(files=tuple(ReportedFile(f"src/{number}") for number in range(count)), branches=branches)
-    assert report.shortened().may_be_shortened() == may_be
+    assert report.shortened().may_be_incomplete() == may_be

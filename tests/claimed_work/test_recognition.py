@@ -104,7 +104,7 @@ def test_files_that_the_report_has_no_room_for_pass_by_her_branch(proposed):
     holder.sh(f"for n in $(seq 600); do echo $n >src/$n; done; git add src && git commit -qm many && {PUSH}")
     holder.look()
     holder.report = holder.report.shortened()
-    assert holder.report.has_further_work and holder.report.may_be_shortened()
+    assert holder.report.has_further_work and holder.report.may_be_incomplete()
     assert not refused(forge, "git merge --no-edit work", claim_of(holder))
 
 

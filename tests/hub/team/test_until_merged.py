@@ -209,6 +209,17 @@ def test_the_last_report_stands_after_a_handoff(box, team):
     until(lambda: not claims(owner))
 
 
+def test_the_givers_unpushed_work_keeps_the_claim_after_a_handoff(box, team):
+    owner, member = team
+    member.done("sh", "-c", "echo again >>src/a.py && git commit -qam again", agent="ana")
+    until(lambda: report(owner)["has_further_work"])
+    member.done("synapse-git", "handoff", f"{owner.name}/cy", "-t", "basket", agent="ana")
+    squash_on_the_forge(box, owner)
+    owner.done("git", "fetch", "-q")
+    settle(owner, member, owner)
+    assert report(owner)["has_further_work"]
+
+
 def test_the_givers_merge_does_not_end_a_claim_with_the_recipients_work(box, team):
     owner, member = team
     member.done("synapse-git", "handoff", f"{owner.name}/cy", "-t", "basket", agent="ana")

@@ -426,7 +426,7 @@ class MergeWatch(KnownMerges):
             git_dirs = (*checkout.all_git_dirs(path) for path in filter(os.path.isdir, self._clones(claim.namespace)))
             found.uncommitted |= self._uncommitted(claim, self._open(*git_dirs))
         found.branches.update(branch.name for branch in last.branches or () if branch.is_work)
-        has_further_work = last.may_be_shortened() or len(gone) > 1 or any(work.has_further_work for work in gone)
+        has_further_work = last.may_be_incomplete() or len(gone) > 1 or any(work.has_further_work for work in gone)
         return replace(last, has_further_work=has_further_work)
 
     def _prove(self, claim: Claim, watched: _Watched, this_round: _Round) -> None:
