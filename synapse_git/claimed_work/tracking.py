@@ -288,8 +288,11 @@ def note_commit(work: Work, now: Branches, ref: str, commit: str, covered: Cover
             _remember(work, now, ref, change, covered)
 
 
-def survey(work: Work, now: Branches, covered: Covered) -> Survey:
-    """Bring ``work`` up to date, and compare each of its `Work.changes` with the base."""
+def survey(work: Work, now: Branches, covered: Covered, elsewhere: Collection[tuple[str, str]] = ()) -> Survey:
+    """Bring ``work`` up to date, and compare each of its `Work.changes` with the base.
+
+    ``elsewhere`` has the common dir and the tip of the work in other clones. Work that goes on there is left to them.
+    """
     for git_dir in sorted(work.git_dirs & now.heads.keys()):
         if not work.granted_on:
             _note_grant(work, now, git_dir)
@@ -309,7 +312,9 @@ def survey(work: Work, now: Branches, covered: Covered) -> Survey:
                 _follow(work, now, ref, BranchWork(now.bases_of(local, tip), "", tip, frozenset()), covered)
     for ref, change in list(work.changes.items()):
         work.changes[ref] = change = replace(change, files=frozenset(covered(change.files)))
-        if not change.files or any(_replaces(work, now, other, ref) for other in work.changes.keys() - {ref}):
+        goes_on_here = (_replaces(work, now, other, ref) for other in work.changes.keys() - {ref})
+        goes_on_elsewhere = (ancestry.contains(clone, tip, change.tip, if_missing=False) for clone, tip in elsewhere)
+        if not change.files or any(goes_on_here) or any(goes_on_elsewhere):
             del work.changes[ref]
     by_ref = {ref: now.unmerged(ref, change, covered) for ref, change in work.changes.items()}
     unmerged = {*(by_ref[ref] or change).files for ref, change in work.changes.items()}

@@ -199,6 +199,18 @@ def test_an_earlier_push_from_another_clone_passes_once_the_claim_covers_its_fil
     assert owner.synapse("check", "--commits", "origin/main..origin/typo").code == 0
 
 
+def test_work_that_goes_on_in_another_clone_ends_the_claim_with_its_merge(box, team):
+    owner, member = team
+    url = member.done("git", "remote", "get-url", "origin").strip()
+    correct = "git switch -q work && echo better >src/a.py && git commit -qam better && git push -q"
+    script = f'git clone -q "$0" ../second && cd ../second && synapse-git install && {correct}'
+    member.done("sh", "-c", script, url, agent="ana")
+    settle(member, owner)
+    squash_on_the_forge(box, owner)
+    owner.done("git", "fetch", "-q")
+    until(lambda: not claims(owner))
+
+
 def test_the_last_report_stands_after_a_handoff(box, team):
     owner, member = team
     member.done("synapse-git", "handoff", f"{owner.name}/cy", "-t", "basket", agent="ana")

@@ -395,7 +395,9 @@ class MergeWatch(KnownMerges):
         for noted in [noted for noted in watched.noted if noted[0] in work.git_dirs]:
             watched.noted.remove(noted)
             tracking.note_commit(work, now, *noted[1:], covered)
-        survey = tracking.survey(work, now, covered)
+        others = {path: other for path, other in watched.works.items() if other is not work and os.path.isdir(path)}
+        elsewhere = {(path, change.tip) for path, other in others.items() for change in other.changes.values()}
+        survey = tracking.survey(work, now, covered, elsewhere)
         in_use = [*self._open(*tracking.checkouts_with(work, now))]
         uncommitted = self._uncommitted(claim, in_use).union(in_tree([*tracking.put_aside(work, now, covered)], here))
         report = reporting.write(work, now, survey.by_ref, covered)
