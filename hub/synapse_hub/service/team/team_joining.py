@@ -41,17 +41,14 @@ async def join(services: Services, body: TeamJoinBody, open_for_peers: OpenForPe
         url=own_url,
         certificate=base64.b64encode(identity.certificate).decode() if own_url else "",
     )
-    try:
-        certificate = await joining.certificate_at(url, fingerprint)
-        # This hub already knows other hubs or teams, which the new team may clash with. Check a preview first, which
-        # does not use up the token.
-        if team.peers or team.known():
-            _, preview = await joining.apply_under_a_free_name(url, certificate, replace(application, look=True), names)
-            _check_owner_name(team.settings, preview)
-            _check_remotes(services, preview)
-        name, admission = await joining.apply_under_a_free_name(url, certificate, application, names)
-    except joining.CannotJoin as error:
-        raise Rejected(error.reason, str(error)) from None
+    certificate = await joining.certificate_at(url, fingerprint)
+    # This hub already knows other hubs or teams, which the new team may clash with. Check a preview first, which
+    # does not use up the token.
+    if team.peers or team.known():
+        _, preview = await joining.apply_under_a_free_name(url, certificate, replace(application, look=True), names)
+        _check_owner_name(team.settings, preview)
+        _check_remotes(services, preview)
+    name, admission = await joining.apply_under_a_free_name(url, certificate, application, names)
     namespace = admission.namespace
     was_member = namespace in team.settings.namespaces
     await _store(services, name, url, certificate, admission)
