@@ -76,8 +76,7 @@ async def move(services: Services, claim: Claim, namespace: str, tree: str) -> R
         return None
     if not services.claims.state().live(claim.key, services.hub.now()):
         return None  # the claim has ended while other claims were being moved
-    owner = ownership.owner if ownership.kind == "remote" else ""
-    if refusal := await _claim_at(services, owner, claim, namespace, tree):
+    if refusal := await _claim_at(services, ownership.remote_owner, claim, namespace, tree):
         return refusal
     services.waiters.interrupt(claim.namespace)
     if is_granted_here:

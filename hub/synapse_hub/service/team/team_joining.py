@@ -14,6 +14,7 @@ from synapse_git.base.constants import OWNER_DEADLINE_SECONDS
 from synapse_git.protocol import tokens
 from synapse_git.protocol.teams import Joined
 from synapse_git.repo.checkout import canonical
+from synapse_hub.core.events import made_from
 from synapse_hub.core.namespace_owners import Governed
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.hub_config import HubFile, Namespace
@@ -63,14 +64,7 @@ async def join(services: Services, body: TeamJoinBody, open_for_peers: OpenForPe
     # A checkout's setting can name a team before the machine joins it. This hub then has checkpoints of that namespace.
     if team.resolve(namespace).kind == "remote":
         await kept_checkpoints.move(services, namespace, [namespace])
-    return Joined(
-        owner=admission.id,
-        namespace=namespace,
-        id=name,
-        edits=team.edits(namespace),
-        exclusion=admission.exclusion,
-        converted=converted,
-    )
+    return made_from(admission, Joined, owner=admission.id, id=name, edits=team.edits(namespace), converted=converted)
 
 
 def _read_token(body: TeamJoinBody, own_certificate: bytes) -> tuple[bytes, bytes]:
