@@ -10,7 +10,6 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from synapse_git.base import os_paths
-from synapse_git.base.errors import SynapseError
 from synapse_git.base.repo_paths import WirePath
 from synapse_git.history.recording.losses import pending_recoveries
 from synapse_git.history.recording.losses.pending_recoveries import PendingRecovery
@@ -21,7 +20,6 @@ from synapse_hub.api.host import Host
 from synapse_hub.core.commands import Body
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.service.services import Services
-from synapse_hub.threads import in_own_thread
 lazy from synapse_git.history.recovery import confirming, recover
 
 # The non-negative integers that SQLite can store.
@@ -59,13 +57,11 @@ async def announce(host: Host, services: Services, request: Request) -> Response
         if not all(entry in _ENTRY_IDS for entry in file.entries):
             raise Rejected("INVALID_REQUEST", "entries must be ids in the edit history")
         files.append(PendingRecovery(os_paths.from_wire(file.path), file.blob, file.entries))
-    try:
-        if files:
-            await in_own_thread(_save_confirmed, watched.recorder.store, watched.recorder.id, files)
-        else:
-            await in_own_thread(pending_recoveries.withdraw, watched.recorder.store)
-    except SynapseError as error:
-        raise Rejected("JOURNAL_UNAVAILABLE", str(error)) from error
+    store = watched.recorder.store
+    if files:
+        await requests.run_blocking("JOURNAL_UNAVAILABLE", _save_confirmed, store, watched.recorder.id, files)
+    else:
+        await requests.run_blocking("JOURNAL_UNAVAILABLE", pending_recoveries.withdraw, store)
     return responses.document({}, services.hub.state.seq, services.hub.now())
 
 

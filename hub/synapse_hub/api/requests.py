@@ -6,13 +6,14 @@ The sender is either a client on this machine, or a "peer": the hub of another m
 
 import asyncio
 import hashlib
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from typing import Any
 from urllib.parse import unquote
 
 from starlette.requests import ClientDisconnect, HTTPConnection, Request
 
 from synapse_git.base import constants
+from synapse_git.base.errors import SynapseError
 from synapse_hub.core.claim import TaskKey
 from synapse_hub.core.commands import Body, Command, Keyed, RecordEvent, TaskCommand
 from synapse_hub.core.name_ownership import name_owned_refusal
@@ -22,6 +23,7 @@ from synapse_hub.service.callers import digest, named, of_user, recipient
 from synapse_hub.service.fields import checked
 from synapse_hub.service.json_bodies import parse
 from synapse_hub.service.services import Services
+from synapse_hub.threads import in_own_thread
 
 # The commands that `keyed` can wrap with an idempotency key, so that a retry is applied only once.
 Once = TaskCommand | RecordEvent
@@ -270,3 +272,11 @@ async def while_connected[T](request: Request, asked: Coroutine[Any, Any, T]) ->
         return await task
     finally:
         gone.cancel()
+
+
+async def run_blocking[*Ts, T](reason: str, function: Callable[[*Ts], T], *arguments: *Ts) -> T:
+    """Call ``function`` in a thread. If it raises `SynapseError`, reject the request with the code ``reason``."""
+    try:
+        return await in_own_thread(function, *arguments)
+    except SynapseError as error:
+        raise Rejected(reason, str(error)) from error

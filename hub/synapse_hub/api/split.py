@@ -6,7 +6,6 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from synapse_git.base import os_paths, repo_paths
-from synapse_git.base.errors import SynapseError
 from synapse_git.base.repo_paths import WirePath
 from synapse_git.changes.undo import request as undo_request
 from synapse_hub.api import requests, responses
@@ -14,7 +13,6 @@ from synapse_hub.api.host import Host
 from synapse_hub.core.commands import Body
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.service.services import Services
-from synapse_hub.threads import in_own_thread
 
 
 class SplitBody(Body, frozen=True, kw_only=True):
@@ -50,10 +48,7 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
     # Removing the changes from ``root`` is an undo. ``ignores_names`` makes it ignore suspected dependencies, such as
     # the use of a name that it removes.
     removal = undo_request.UndoRequest(body.writer, body.agent, ignores_names=body.force)
-    try:
-        outcome = await in_own_thread(host.splitting.split, roots[0], roots[1], removal)
-    except SynapseError as error:
-        raise Rejected("INVALID_REQUEST", str(error)) from error
+    outcome = await requests.run_blocking("INVALID_REQUEST", host.splitting.split, roots[0], roots[1], removal)
     document = {
         "moved": repo_paths.paths_to_wire(file.path for file in outcome.done),
         "left": repo_paths.paths_to_wire(dict.fromkeys(file.path for file in outcome.left)),

@@ -11,7 +11,6 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from synapse_git.base import os_paths, repo_paths
-from synapse_git.base.errors import SynapseError
 from synapse_git.base.repo_paths import WirePath
 from synapse_git.changes.uncommitted.checkout_work import matches
 from synapse_git.changes.undo import request as undo_request
@@ -21,7 +20,6 @@ from synapse_hub.api.host import Host
 from synapse_hub.core.commands import Body
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.service.services import Services
-from synapse_hub.threads import in_own_thread
 
 
 class LinesBody(Body, frozen=True, kw_only=True):
@@ -106,10 +104,7 @@ async def ask(host: Host, services: Services, request: Request) -> Response:
         with_corrections=body.with_corrections,
         kept_directories=_paths(body.kept_directories),
     )
-    try:
-        outcome = await in_own_thread(host.undoing.undo, root, what_to_undo)
-    except SynapseError as error:
-        raise Rejected("INVALID_REQUEST", str(error)) from error
+    outcome = await requests.run_blocking("INVALID_REQUEST", host.undoing.undo, root, what_to_undo)
     document: dict[str, object] = {
         # A dry run has its result in ``preview``.
         "undone": [*map(_file_document, (outcome.preview or outcome).done)],
@@ -142,10 +137,7 @@ async def redo(host: Host, services: Services, request: Request) -> Response:
     paths = _paths(body.paths)
     root = _root(body.root)
     redo_request = RedoRequest(body.id, body.agent, body.dry_run, paths, _paths(body.kept_directories))
-    try:
-        redone = await in_own_thread(host.undoing.redo, root, redo_request)
-    except SynapseError as error:
-        raise Rejected("INVALID_REQUEST", str(error)) from error
+    redone = await requests.run_blocking("INVALID_REQUEST", host.undoing.redo, root, redo_request)
     document: dict[str, object] = {
         "redone": repo_paths.paths_to_wire(redone.paths),
         "blocked": [_with_wire_path(file._asdict()) for file in redone.blocked],
