@@ -41,6 +41,16 @@ def ask(root: str, arguments: Sequence[str]) -> bytes:
     return git.start(git.offline(root), *arguments).result()
 
 
+def changed_files(root: str, under: Collection[str] = ()) -> list[str]:
+    """List the changed and untracked files of the worktree at ``root``. See `specs` for ``under``.
+
+    Raises: CheckoutError.
+    """
+    status = ["status", "--porcelain", "-z", "--no-renames", "--untracked-files=all", "--", *specs(under)]
+    # Each entry begins with two status letters and a space.
+    return [entry[3:] for entry in git.fields(ask(root, status))]
+
+
 def directory_changed_at(full: bytes) -> float:
     """Estimate when the file at the path ``full`` was deleted, in Unix seconds.
 

@@ -17,8 +17,6 @@ from synapse_git.client.claim_document import Claim
 from synapse_git.client.claiming import paths_of
 from synapse_git.repo import uncommitted
 
-_STATUS = ("status", "--porcelain", "-z", "--no-renames", "--untracked-files=all", "--")
-
 
 def mention(context: Context, claim: Claim, kept: Sequence[str]) -> None:
     """Print the uncommitted files under the paths of ``claim``, which was released except for the paths ``kept``."""
@@ -53,8 +51,7 @@ def _uncommitted(root: str, paths: Sequence[str]) -> list[str]:
         by_checkout[inner_root].append(full_path.removeprefix(f"{inner_root}/"))
     files = []
     for inner_root, inner_paths in by_checkout.items():
-        listing = repo_paths.from_bytes(uncommitted.ask(inner_root, [*_STATUS, *uncommitted.specs(inner_paths)]))
-        # Each entry begins with two status letters and a space.
-        files += [os.path.relpath(f"{inner_root}/{entry[3:]}", root) for entry in listing.split("\0")[:-1]]
+        changed = uncommitted.changed_files(inner_root, inner_paths)
+        files += [os.path.relpath(f"{inner_root}/{path}", root) for path in changed]
     # For too many paths, `specs` makes Git list all files.
     return [file for file in files if not set(paths).isdisjoint(repo_paths.upwards(file))]

@@ -95,8 +95,7 @@ def completed(rows: Sequence[OverviewRow], *, has_history: bool) -> list[Overvie
 
 def _count_files(root: str) -> int:
     try:
-        changed = uncommitted.ask(root, ["status", "--porcelain", "-z", "--no-renames", "--untracked-files=all"])
+        return len(uncommitted.changed_files(root))
     except CheckoutError as error:
         output.message(f"note: uncommitted files cannot be counted: {error}")
         return 0
-    return changed.count(b"\0")

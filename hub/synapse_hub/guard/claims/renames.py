@@ -4,17 +4,16 @@ The claim gets the new name and keeps the old one, which other branches still ha
 """
 
 import posixpath
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import cache
 
 from synapse_git.agents.agent_names import related
-from synapse_git.base import repo_paths
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.head_moves import ReflogMove
-from synapse_hub.core.claim import Claim, comparable
+from synapse_hub.core.claim import Claim
 from synapse_hub.guard.claims.finished import Ending
 from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.service.services import Services
@@ -45,14 +44,9 @@ def _committers_claims(services: Services, here: Checkout, commit: Ending) -> li
     for claim in (*claims.state().live_in(("", here.tree()), services.hub.now()), *project_wide):
         # The user commits for its agents. The committer is unknown if no hook has run.
         is_holders = commit.by_user or not commit.agent or related(commit.agent, claim.owner)
-        if is_holders and claim.kind is ClaimKind.EXPLICIT and _covers_any(claim, commit.files):
+        if is_holders and claim.kind is ClaimKind.EXPLICIT and claim.covered(commit.files):
             found.append(claim)
     return found
-
-
-def _covers_any(claim: Claim, paths: Collection[str]) -> bool:
-    compared = comparable(claim.worktree, list(paths))
-    return not set(claim.scope()).isdisjoint(*repo_paths.upwards(path) for path in compared)
 
 
 def _new_names(here: Checkout, claim: Claim, move: ReflogMove) -> set[str]:
@@ -60,7 +54,7 @@ def _new_names(here: Checkout, claim: Claim, move: ReflogMove) -> set[str]:
 
     @cache
     def is_claimed(path: str) -> bool:
-        return _covers_any(claim, [here.spell(path)])
+        return bool(claim.covered([here.spell(path)]))
 
     @cache
     def is_folder_renamed(old: str, new: str) -> bool:

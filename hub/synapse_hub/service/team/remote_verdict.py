@@ -11,9 +11,7 @@ from collections.abc import Iterable, Sequence
 from msgspec.structs import replace
 
 from synapse_git.base import texts, unchecked_changes
-from synapse_git.base.repo_paths import upwards
 from synapse_hub.core import path_index
-from synapse_hub.core.claim import comparable
 from synapse_hub.core.refusals import Decided
 from synapse_hub.core.state import State, with_claim
 from synapse_hub.core.verdict import Query, Verdict
@@ -154,12 +152,8 @@ class RemoteVerdict:
             return held  # an old claim may have ended, so it cannot satisfy a policy that demands a claim
         for claim in self._services.claims.unconfirmed(self._owner):
             counts_here = claim.namespace == question.namespace and claim.worktree in ("", question.worktree)
-            if claim.owner != holder or not counts_here:
-                continue
-            scope = set(claim.scope())
-            for path, compared in zip(paths, comparable(claim.worktree, paths), strict=True):
-                if scope.intersection(upwards(compared)):
-                    held.add(path)
+            if claim.owner == holder and counts_here:
+                held.update(claim.covered(paths))
         return held
 
     def _extend_leases(self) -> None:
