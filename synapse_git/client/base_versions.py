@@ -5,6 +5,7 @@ The "base" is the long-lived branch, such as main, that the checkout's branch wi
 
 from collections.abc import Collection, Sequence
 from contextlib import closing, suppress
+from itertools import batched
 from typing import NamedTuple
 
 from synapse_git.agents.background_waits import GO_ON
@@ -110,9 +111,8 @@ def _newer_paths(here: Checkout, base_commit: str, claimed: Collection[str]) -> 
     if base_commit == refs.head(here.git_dir):
         return []
     listing = git.start(repository, "diff", "--no-renames", *commit_logs.RAW_DIFF, f"HEAD...{base_commit}", "--")
-    fields = repo_paths.from_bytes(listing.result()).split("\0")
     changed = []
-    for facts, path in zip(fields[::2], fields[1::2], strict=False):
+    for facts, path in batched(git.fields(listing.result()), 2, strict=True):
         _old_mode, _mode, _old_blob, blob, _letter = facts.split()
         if scope.intersection(repo_paths.upwards(here.spell(path))):
             changed.append((path, blob))

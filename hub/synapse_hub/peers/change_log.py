@@ -3,6 +3,8 @@
 One log serves all readers. Each reader only needs to remember the last revision that it has seen.
 """
 
+from itertools import takewhile
+
 
 class ChangeLog[Key]:
     """A compacted log: it has each key once, at the revision of its last change."""
@@ -27,10 +29,5 @@ class ChangeLog[Key]:
 
     def since(self, revision: int) -> list[tuple[Key, int]]:
         """List the keys that changed after ``revision``, each with the revision of its last change, oldest first."""
-        changes = []
-        for key, changed_at in reversed(self._revisions.items()):
-            if changed_at <= revision:
-                break
-            changes.append((key, changed_at))
-        changes.reverse()
-        return changes
+        newest_first = takewhile(lambda change: change[1] > revision, reversed(self._revisions.items()))
+        return [*newest_first][::-1]

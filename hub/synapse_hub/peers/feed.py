@@ -197,11 +197,9 @@ class Feed:
         previous_sharing = listener.sharing
         # Read the settings before the first `yield`. A transfer of a namespace to another owner could change all of
         # them in the middle of the batch.
-        sharing = (
-            previous_sharing
-            if previous_sharing and previous_sharing.file is self._team.settings
-            else self._sharing(peer)
-        )
+        sharing = previous_sharing
+        if sharing is None or sharing.file is not self._team.settings:
+            sharing = self._sharing(peer)
         # `changed` has the keys of the claims to send. None means that the peer needs all claims.
         if listener.scope == sharing.scope:
             changed = self._claims.changed(listener.seq, state)

@@ -51,8 +51,7 @@ class Identity(msgspec.Struct, frozen=True):
 
 
 def _public_text(key: Ed25519PrivateKey) -> str:
-    raw = key.public_key().public_bytes(serialization.Encoding.Raw, serialization.PublicFormat.Raw)
-    return base64.b64encode(raw).decode()
+    return base64.b64encode(key.public_key().public_bytes_raw()).decode()
 
 
 def peer_entry(directory: str, *, listens: bool) -> dict[str, str]:

@@ -68,11 +68,8 @@ class RollbackCheck:
     def stamp(self) -> str:
         """Return this journal's encoded stamp. After a rollback, return '', so that peers keep their later stamp."""
         mark = self._hub.mark
-        return (
-            ""
-            if self._missing_event
-            else Stamp(mark.hub_id[:_ID_DIGITS], self._life, mark.incarnation, mark.seq).text()
-        )
+        stamp = Stamp(mark.hub_id[:_ID_DIGITS], self._life, mark.incarnation, mark.seq)
+        return "" if self._missing_event else stamp.text()
 
     def heard_of(self, peer: str) -> str:
         """Return the latest stamp received from the peer, or '' if there is none."""

@@ -228,12 +228,9 @@ def _prepare_database(url: str) -> set[str]:
         raise ValueError("the database's address is invalid. Its form is postgresql://HOST/NAME") from None
     if parts.get("password"):
         raise ValueError("others could read the password in the address. Put it into ~/.pgpass")
-    database = Database(url)
-    try:
+    with closing(Database(url)) as database:
         create_tables(database)
         return {name for (name,) in database.run("SELECT name FROM synapse_files")}
-    finally:
-        database.close()
 
 
 def _live_claims(directory: str) -> list[Claim]:

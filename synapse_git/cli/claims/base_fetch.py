@@ -103,8 +103,8 @@ def while_waiting(context: Context, paths: Sequence[str], wait_s: float | None) 
         return
     paths, is_over, has_waited = paths or [repo_paths.ROOT], threading.Event(), threading.Event()
     # The copied context carries `git.unconfined` into the thread.
-    arguments = (_keep_fetching, context, paths, is_over, has_waited)
-    thread = threading.Thread(target=contextvars.copy_context().run, args=arguments)
+    arguments = (context, paths, is_over, has_waited)
+    thread = threading.Thread(target=_keep_fetching, args=arguments, context=contextvars.copy_context())
     thread.start()
     try:
         yield
@@ -163,8 +163,7 @@ def _has_unmergeable(root: str, paths: Sequence[str]) -> bool:
     """Return true if one of the first files under ``paths`` is binary, by its content or by its attributes."""
     names = path_display.spelling().all(paths)
     if any(os.path.isdir(f"{root}/{name}") for name in names):
-        listing = uncommitted.ask(root, ["ls-files", "-z", "--", *uncommitted.specs(names)])
-        names = repo_paths.from_bytes(listing).split("\0")[:-1]
+        names = git.fields(uncommitted.ask(root, ["ls-files", "-z", "--", *uncommitted.specs(names)]))
     names = names[:_MAX_EXAMINED_FILES]
     if any(content_kinds.is_binary_to_git(files.read_or_empty(f"{root}/{name}", _SNIFFED_BYTES)) for name in names):
         return True

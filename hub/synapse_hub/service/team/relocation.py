@@ -188,12 +188,10 @@ def _in_other_projects(namespace: str, homes: Iterable[WorktreeRegistered]) -> s
     """Return the ids of the checkouts that still exist, and now belong to a project other than ``namespace``."""
     worktree_ids = set()
     for home in homes:
-        try:
+        with suppress(CheckoutError):  # the checkout was deleted
             on_disk = checkout.find(from_wire(home.root), os.environ)
             if on_disk.tree() == home.worktree and on_disk.namespace() != namespace:
                 worktree_ids.add(home.worktree)
-        except CheckoutError:  # the checkout was deleted
-            continue
     return worktree_ids
 
 
