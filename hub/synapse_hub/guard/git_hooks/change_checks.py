@@ -8,6 +8,7 @@ An author can override the check by giving a reason in an environment variable (
 """
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from functools import partial
 
 from synapse_git.base import processes, repo_paths
@@ -39,25 +40,20 @@ from synapse_hub.shell.model.effects import CommitOptions
 _MAX_OVERRIDDEN = 256
 
 
+@dataclass(eq=False)
 class ChangeChecks:
     """The checks for a change that Git is about to make. Methods raise `SynapseError` if they fail.
 
     If the claims allow a change, the ``objectors`` are called in order until one of them objects.
     """
 
-    def __init__(
-        self,
-        guard: Guard,
-        claims: CommitCheck,
-        objectors: Sequence[Objector],
-        guard_log: GuardLog,
-        sweeps: RefusedSweeps,
-    ) -> None:
-        self._guard = guard
-        self._claims = claims
-        self._objectors = objectors
-        self._log = guard_log
-        self._sweeps = sweeps
+    _guard: Guard
+    _claims: CommitCheck
+    _objectors: Sequence[Objector]
+    _log: GuardLog
+    _sweeps: RefusedSweeps
+
+    def __post_init__(self) -> None:
         self.resets = ResetReverts()
         # The paths for which an override has been logged, by Git process.
         self._overridden: dict[tuple[int, object], set[str]] = {}

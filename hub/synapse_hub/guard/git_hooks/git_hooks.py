@@ -4,6 +4,7 @@ Start at `GitHooks.answer`. A check refuses by raising `Denied`.
 """
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from synapse_git.agents import agent_names
@@ -29,6 +30,7 @@ class Checks(NamedTuple):
     ref_update: Callable[[HookCall], list[str]]
 
 
+@dataclass(eq=False)
 class GitHooks:
     """The hub's handler for requests from Git's hooks.
 
@@ -36,23 +38,14 @@ class GitHooks:
     empty answer tells the hook to ask another hub, which is responsible for the repository.
     """
 
-    def __init__(
-        self,
-        checks: Checks,
-        checkout_of: Callable[[HookCall], Checkout],
-        on_hook: Callable[[str], None],
-        state_env: Mapping[str, str],
-    ) -> None:
-        """Store the checks and the callbacks.
+    _checks: Checks
+    _checkout_of: Callable[[HookCall], Checkout]
+    # Called with the hook's directory, before any check runs.
+    _on_hook: Callable[[str], None]
+    # The environment variables that locate the hub's state directory.
+    _state_env: Mapping[str, str]
 
-        Args:
-            on_hook: called with the hook's directory, before any check runs.
-            state_env: the environment variables that locate the hub's state directory.
-        """
-        self._checks = checks
-        self._checkout_of = checkout_of
-        self._on_hook = on_hook
-        self._state_env = state_env
+    def __post_init__(self) -> None:
         # The latest refusal and the latest remarks, each paired with the PID of the Git process that got them.
         self.last_refusal = (0, "")
         self._last_remarks = (0, list[str]())
