@@ -139,7 +139,6 @@ def _restored(namespace: str, holdings: Holdings, now: float) -> Iterator[Event]
     for task_id, data in holdings.checkpoints.items():
         yield CheckpointInherited(at=now, namespace=namespace, task_id=task_id, data=data)
     for claim in holdings.claims:
-        times = {"granted_at": claim.granted_at + shift, "lease_expires_at": claim.lease_expires_at + shift}
-        yield ClaimGranted(at=now, claim=msgspec.structs.replace(claim, **times), cause="inherited")
+        yield ClaimGranted(at=now, claim=claim.shifted(shift), cause="inherited")
     for answered in holdings.answers:
         yield msgspec.structs.replace(answered, at=now)

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from synapse_git.base.versioned_files import Format
 from synapse_hub.peers.feed_lines import Claimed
-from synapse_hub.peers.lease_cache import CachedClaim, ClockReading, shifted
+from synapse_hub.peers.lease_cache import CachedClaim, ClockReading
 from synapse_hub.service.services import Services
 
 FILE = "known-claims.json"
@@ -56,7 +56,7 @@ class KnownClaims:
         for owner, heard in stored.owners.items() if stored else ():
             if namespaces := self._services.team.shared_with(owner):
                 lines = [line for line in heard.claims if line.claim.namespace in namespaces]
-                claims = [CachedClaim(line.claim.key, shifted(line.claim, ahead_s), line.host) for line in lines]
+                claims = [CachedClaim(line.claim.key, line.claim.shifted(ahead_s), line.host) for line in lines]
                 self._services.leases.of(owner).restore(claims, ClockReading(heard.at + ahead_s, heard.at))
 
     def follow_clock(self) -> None:
@@ -90,6 +90,6 @@ def _by_wall_clock(claims: list[CachedClaim], heard_at: ClockReading) -> _Heard:
     lines = []
     for cached in claims:
         if cached.claim:
-            claim = shifted(cached.claim, heard_at.wall - heard_at.lease)
+            claim = cached.claim.shifted(heard_at.wall - heard_at.lease)
             lines.append(Claimed(cached.host, replace(claim, checkpoint=None)))
     return _Heard(heard_at.wall, lines)
