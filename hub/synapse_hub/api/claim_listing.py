@@ -40,25 +40,23 @@ async def claims(services: Services, request: Request) -> Response:
         return await _to_check(services, wanted.get("namespace", ""), takes_last_known=wanted["machines"] == "known")
     page_size = requests.number(wanted.pop("limit", DEFAULT_PAGE), "limit", 1, LARGEST_PAGE)
     after = cursor(wanted.pop("after", None))
-    if requests.peer(request):
+    if peer := requests.peer(request):
         # Raises unless the calling hub is a member of the namespace's team.
-        deciding_peer(services, requests.peer(request), wanted.get("namespace", ""))
+        deciding_peer(services, peer, wanted.get("namespace", ""))
     # A hub that has just started first waits briefly to hear which claims an owner has granted to this machine.
-    if not requests.peer(request):
+    if not peer:
         await services.peer_feeds.wait_for_feeds()
     state, now = services.hub.state, services.hub.now()
     if machines := wanted.pop("machines", ""):
         listed = _of_other_machines(services, request, machines)
     else:
         granted_here = (claim for key in _candidates(state, wanted) if (claim := state.live(key, now)))
-        granted_elsewhere = () if requests.peer(request) else services.claims.forwarded()
+        granted_elsewhere = () if peer else services.claims.forwarded()
         listed = chain(granted_elsewhere, granted_here)
     matching = {claim.key: claim for claim in listed if claim.key > after and _matches(claim, wanted)}
     # Take one key more than fits, to learn whether there is a next page.
     page = heapq.nsmallest(page_size + 1, matching)
-    documents = [
-        _document(services, matching[key], is_for_peer=bool(requests.peer(request))) for key in page[:page_size]
-    ]
+    documents = [_document(services, matching[key], is_for_peer=bool(peer)) for key in page[:page_size]]
     next_cursor = write_cursor(page[page_size - 1]) if len(page) > page_size else None
     task_key = wanted.get("namespace", ""), wanted.get("task_id", "")
     listing = {"claims": documents, "next": next_cursor}

@@ -11,7 +11,6 @@ import logging
 import time
 from bisect import bisect_left
 from collections.abc import Callable, Collection, Mapping, Sequence
-from itertools import chain
 from typing import Annotated
 
 import msgspec
@@ -83,8 +82,7 @@ class OutlineBoard:
         self._team = team
         self._machines: dict[str, tuple[Machine, ...]] = {}
         # This machine's outlines and bases, by namespace and then by repository.
-        self._own: dict[str, dict[str, Sequence[Outline]]] = {}
-        self._own_bases: dict[str, dict[str, Sequence[BaseTip]]] = {}
+        self._own: dict[str, dict[str, tuple[Sequence[Outline], Sequence[BaseTip]]]] = {}
         # By namespace: the team's machines, as its owner has listed them.
         self._listed: dict[str, Collection[str]] = {}
         self._subscribers: list[Callable[[], None]] = []
@@ -114,12 +112,12 @@ class OutlineBoard:
 
     def own(self, namespace: str) -> tuple[Outline, ...]:
         """Return this machine's newest outlines, from all its clones."""
-        by_id = {item.id: item for outlines in self._own.get(namespace, {}).values() for item in outlines}
+        by_id = {item.id: item for outlines, _ in self._own.get(namespace, {}).values() for item in outlines}
         return tuple(sorted(by_id.values(), key=lambda item: -item.changed_at)[:MAX_PER_MACHINE])
 
     def own_bases(self, namespace: str) -> tuple[BaseTip, ...]:
         """Return the newest tip of each base branch, from all this machine's clones."""
-        tips = chain.from_iterable(self._own_bases.get(namespace, {}).values())
+        tips = [*bases for _, bases in self._own.get(namespace, {}).values()]
         newest = {tip.name: tip for tip in sorted(tips, key=lambda tip: tip.committed_at)}
         return tuple(newest.values())[-MAX_BASES:]
 
@@ -127,11 +125,8 @@ class OutlineBoard:
         """Replace the outlines of one of this machine's clones. ``namespace`` is '' if the clone is in no team."""
         for by_repository in self._own.values():
             by_repository.pop(repository, None)
-        for tips in self._own_bases.values():
-            tips.pop(repository, None)
         if namespace:
-            self._own.setdefault(namespace, {})[repository] = outlines
-            self._own_bases.setdefault(namespace, {})[repository] = bases
+            self._own.setdefault(namespace, {})[repository] = outlines, bases
         self.version += 1
         self._announce()
 

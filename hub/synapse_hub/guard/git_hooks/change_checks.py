@@ -143,11 +143,8 @@ class ChangeChecks:
         for finding in inspection.findings:
             # Skip this during a merge or rebase (which has a `way_out`), because the index then also contains that
             # operation's changes.
-            if (
-                isinstance(finding.fact, GitChange)
-                and inspection.kept_out
-                and not finding.fact.context.operation.way_out
-            ):
+            is_plain_commit = isinstance(finding.fact, GitChange) and not finding.fact.context.operation.way_out
+            if is_plain_commit and inspection.kept_out:
                 self._sweeps.note_refusal(inspection.change.author.name, inspection.change.here, inspection.kept_out)
 
     def note_unchecked(self, inspection: Inspection) -> None:

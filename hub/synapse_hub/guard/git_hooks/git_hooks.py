@@ -92,7 +92,4 @@ class GitHooks:
         author = authors.of_git_hook(call, here, self._state_env)
         if author.person:
             notes += team_remotes.tell_of_changed_url(here)
-        remarks = []
-        for check in self._checks.commit:
-            remarks += check(call, author, here)
-        return remarks
+        return [*check(call, author, here) for check in self._checks.commit]

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from synapse_git.claimed_work.recognition import Update
 from synapse_git.repo import git, mainlines, reflogs, team_remotes
-from synapse_git.repo.branch_refs import FETCHED
+from synapse_git.repo.branch_refs import FETCHED, LOCAL
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.team_remotes import addresses
 from synapse_hub.guard.transport.hook_call import HookCall
@@ -34,10 +34,15 @@ def updates(call: HookCall, here: Checkout) -> Iterator[MainlineUpdate]:
         return
     fetched = [name for name in (*sorted(names), *team_remotes.names(here, lines)) if name in lines.remotes]
     folder = f"{FETCHED}{fetched[0] if fetched else 'origin'}/"
-    for _, new, ref_name, old in (line.rsplit(" ", 3) for line in git.lines(call.lines)):
-        branch = ref_name.removeprefix("refs/heads/")
-        if branch != ref_name and old.strip("0") and new.strip("0") and lines.is_long_lived(branch):
+    for branch, old, new in branch_updates(call):
+        if old.strip("0") and new.strip("0") and lines.is_long_lived(branch):
             yield MainlineUpdate(branch, folder, Update.of(lines, folder, branch, old, new))
+
+
+def branch_updates(call: HookCall) -> list[tuple[str, str, str]]:
+    """List each remote branch of the push, with its old and its new commit. An id of all zeros stands for none."""
+    fields = [line.rsplit(" ", 3) for line in git.lines(call.lines)]
+    return [(ref.removeprefix(LOCAL), old, new) for _, new, ref, old in fields if ref.startswith(LOCAL)]
 
 
 def without_unchecked_starts(here: Checkout, pushed: MainlineUpdate, claimed_at: float) -> Update:
