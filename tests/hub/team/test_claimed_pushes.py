@@ -36,6 +36,8 @@ def hosts(machines):
         host.done("git", "fetch", "-q", "--prune")
         host.done("git", "checkout", "-qf", "main")
         host.clear()
+        # The next test claims the same task. Until its next poll, the hub would take this test's pushes for that work.
+        settle(host)
 
 
 def url_of(host):
