@@ -45,7 +45,8 @@ def connect(url: str, fingerprint: bytes) -> ssl.SSLSocket:
     """Open a TLS connection to ``url``, whose certificate must match ``fingerprint``. Raises: Refused."""
     address = _host_and_port(url)
     if address is None:
-        detail = f"{url} is no address of a hub. It is https://HOST:PORT, as the owner printed it"
+        # Do not quote the text, which may be a token in the wrong place.
+        detail = "the URL is no address of a hub. It is https://HOST:PORT, as the owner printed it"
         raise _refusal("INVALID_REQUEST", detail)
     # The fingerprint takes the place of the usual checks.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -70,7 +71,8 @@ def certificate_of(connection: ssl.SSLSocket) -> bytes:
 def _host_and_port(url: str) -> tuple[str, int] | None:
     with suppress(ValueError):
         parts = urlsplit(url)
-        if parts.scheme == "https" and parts.hostname and parts.port and parts.path in ("", "/"):
+        has_more = "@" in parts.netloc or parts.path.strip("/") or parts.query or parts.fragment
+        if parts.scheme == "https" and parts.hostname and parts.port and not has_more:
             return parts.hostname, parts.port
     return None
 

@@ -235,6 +235,13 @@ def test_without_an_answer_nothing_passes(runner):
     assert "no address of a hub" in check(runner, "127.0.0.1", token).err
 
 
+def test_a_token_in_place_of_the_url_is_not_printed(owner, runner):
+    url, token = invite(owner, "--read-only")
+    for mistyped in (token, url.replace("//", f"//{token}@"), f"{url}?{token}"):
+        refused = check(runner, mistyped, token)
+        assert refused.code != 0 and token not in refused.text
+
+
 def test_the_last_release_takes_no_token_for_an_invitation(box, tmp_path):
     """That holds for a machine that joins, and for an owner whose stored tokens come from a newer release."""
     previous = Installation(tmp_path / "program", RELEASES[-1])
