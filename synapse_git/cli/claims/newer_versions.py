@@ -9,6 +9,7 @@ import posixpath
 import threading
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import closing
+from functools import cache, partial
 from typing import Any
 
 from synapse_git.base import path_lists, repo_paths, texts
@@ -105,23 +106,24 @@ def _newer_branches(env: Mapping[str, str], here: Checkout, claimed: Sequence[st
         return []
     own_commits = set(commit_lists.ids(here.root, "HEAD", limit=_RECENT_COMMITS, missing="skip"))
     scope = set(claimed)
+    find_base = cache(partial(base_versions.find, here))
     newer = []
     for branch in branches:
         paths = _unmerged_paths(branch, own_commits)
         # Keep the paths that are claimed, or lie in a claimed directory. `spell` normalises a path as claims do.
         paths = [path for path in paths if scope.intersection(repo_paths.upwards(here.spell(path)))]
-        if not all(_has_edits(here, branch, path) for path in paths):
+        if not all(_has_edits(here, find_base(), branch, path) for path in paths):
             newer.append((branch, paths))
     return newer
 
 
-def _has_edits(here: Checkout, branch: _Branch, path: str) -> bool:
-    """Return true if HEAD, or the checkout's base, has all of the branch's edits of ``path``.
+def _has_edits(here: Checkout, base: base_versions.CheckoutBase | None, branch: _Branch, path: str) -> bool:
+    """Return true if HEAD, or the checkout's ``base``, has all of the branch's edits of ``path``.
 
     After a squash merge, this checkout may never see the branch's commits. The colleague's machine still reports the
     branch as unmerged, until she fetches.
     """
-    edits, base = branch.get("edits", {}).get(path), base_versions.find(here)
+    edits = branch.get("edits", {}).get(path)
     tips = [refs.head(here.git_dir), base.ref.commit] if base else [refs.head(here.git_dir)]
     with closing(GitObjects(here.common_dir)) as objects:
         if not edits or not objects.has(branch["base"]):
