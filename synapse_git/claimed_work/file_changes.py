@@ -1,8 +1,12 @@
 """Compare many pairs of commits with few Git processes, and tell whether two changes of a file are the same.
 
-Two changes are the same if their "digests" are. A digest covers the changed lines, one line of context, and any change
-of mode, but no line numbers. Git cannot merge changes of adjacent lines, so a clean merge or rebase keeps the digest.
-Run Git in the git dir, where it reads no checkout's `.gitattributes`. Functions may raise `CheckoutError`.
+A merge, rebase or squash gives a file a new object id if main has changed other lines of it. So two changes count as
+the same if they have the same "digest", which is like ``git patch-id`` for one file. A digest covers the changed lines,
+one line of context, and any change of mode, but no line numbers. Git does not merge changes of adjacent lines, so a
+merge without conflicts usually keeps the digest.
+
+Call `in_spans` to find the changes, and then `digests`. ``repository`` must run Git in the git dir, so that no
+checkout's `.gitattributes` affects the patches. Functions may raise `CheckoutError`.
 """
 
 import hashlib
@@ -16,7 +20,7 @@ from synapse_git.base import repo_paths
 from synapse_git.repo import commit_logs, git
 from synapse_git.repo.file_versions import FileVersion
 
-# The full ids of an older and a newer commit.
+# The full ids of two commits to compare: the old side, then the new side.
 type Span = tuple[str, str]
 
 # Git compares each entry of a tree with each pathspec, so many of them cost more than they save.
@@ -24,6 +28,7 @@ _MAX_PATHSPECS = 128
 # These options override the settings that would give two machines different patches.
 _PATCH = ("-p", "-U1", "--full-index", "--no-ext-diff", "--no-textconv", "--diff-algorithm=myers", "--indent-heuristic")
 _BLOBS = re.compile(rb"^index (\w+)\.\.(\w+)", re.MULTILINE)
+# Git's exit status for a fatal error, as when a partial clone lacks a file's content and may not fetch it.
 _LACKS_OBJECT = 128
 
 
@@ -53,8 +58,9 @@ def in_spans(
     pathspecs = paths if paths and len(paths) <= _MAX_PATHSPECS else ()
     printed = _compare(repository, found, (*commit_logs.RAW_DIFF, "--always"), pathspecs)
     fields, remaining, span = iter(repo_paths.from_bytes(printed).split("\0")[:-1]), iter(found), ("", "")
+    # Git prints a commit's id for each span, in order, and with `--always` even if nothing differs. Each changed file
+    # follows as two fields: `:OLD_MODE MODE OLD_ID ID LETTER`, and the path.
     for field in fields:
-        # With `--always`, each comparison begins with a commit's id.
         if not field.startswith(":"):
             span = next(remaining)
             continue
@@ -68,12 +74,17 @@ def in_spans(
 
 
 def digests(repository: git.Access, changes: Collection[Change]) -> dict[Change, str]:
-    """Return the digest of each change. It is '' for a binary file, and if a partial clone lacks the content."""
+    """Return the `digest` of each change. It is '' for a change of content for which `hunks` finds nothing."""
     return {change: digest(change, found) for change, found in hunks(repository, changes).items()}
 
 
 def hunks(repository: git.Access, changes: Collection[Change]) -> dict[Change, list[bytes]]:
-    """Return the hunks of each change, without their headers."""
+    """Return the hunks of each change, without their ``@@`` lines.
+
+    A binary file has no hunks. If a partial clone lacks a file's content, Git stops there. That change then has no
+    hunks, and neither have the changes that the same Git process would have printed later.
+    """
+    # Hunks depend only on the old and the new blob, so one span is enough for each such pair of a path.
     spans_by_path = defaultdict[str, dict[tuple[str, str], Span]](dict)
     for change in changes:
         spans_by_path[change.after.path][change.before.oid, change.after.oid] = change.span
@@ -86,7 +97,7 @@ def hunks(repository: git.Access, changes: Collection[Change]) -> dict[Change, l
 
 
 def digest(change: Change, its_hunks: Collection[bytes]) -> str:
-    """Return the digest of a change whose `hunks` are known."""
+    """Return the digest of a change whose `hunks` are known, or '' if it has none, unless only its mode changes."""
     before, after = change.before, change.after
     changes_only_mode = before.oid == after.oid and before.mode != after.mode
     if not (its_hunks or changes_only_mode):
@@ -115,10 +126,12 @@ def _compare(
     paths: Iterable[str],
     ok: Collection[int] = (0,),
 ) -> bytes:
+    """Return the output of one ``git diff-tree`` for all ``spans``. ``ok`` has the exit statuses that are no error."""
     # Git takes the second commit of each line for the parent of the first.
     lines = "".join(f"{new} {old}\n" for old, new in spans)
     pathspecs = (f":(top,literal){path}" for path in paths)
     arguments = ["diff-tree", "--stdin", "--no-renames", *options, "--", *pathspecs]
-    # Git would read `.gitattributes` from the index, and treat a lock file that is marked `-diff` as binary.
+    # Hide the index. Git would read `.gitattributes` from it, and print no hunks for a text file that is marked
+    # `-diff`, as lock files often are.
     env = {**repository.env, "GIT_INDEX_FILE": ""}
     return git.run_with_input([*repository.options, *arguments], env, lines.encode(), ok=ok)

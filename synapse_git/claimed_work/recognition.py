@@ -1,9 +1,17 @@
 """Tell the holder's changes of claimed files from anybody else's. Start at `trespasses`.
 
-The push check, ``check --commits`` and a Git server's hook all use this rule. It reads only Git, also in a bare
-repository, and takes the claims as the hub's JSON. Git does not say whose work a merged or squashed change is, so a
-change passes if it equals a version of the holder's, by object id and mode or by digest (see `file_changes`).
-The number of Git processes does not grow with the commits, claims or branches. Functions may raise `CheckoutError`.
+Ana holds a claim on a file, and Ben merges her pull request. His push changes the file, but must pass. Git does not say
+whose work a merged or squashed change is. So Ana's claim has a `WorkReport` of what she has pushed, and a change of a
+claimed file passes if it equals one of these:
+
+- a version in her report, or the change on one of her reported branches (`_holders_spans`);
+- the file as main has it, or a change that another long-lived branch has made (`_promoted_spans`).
+
+Two changes are equal if they end in the same object id and mode, or have the same "digest": a hash of the patch without
+line numbers. A "span" is a pair of commits to compare. See `file_changes` for both.
+
+The ``pre-push`` hook, ``check --commits`` and a Git server's hook all use this rule. It asks no hub, and works in a
+bare repository. No Git process is started per commit or per claim. Functions may raise `CheckoutError`.
 """
 
 from collections import defaultdict
@@ -22,17 +30,21 @@ from synapse_git.repo.commit_graph import CommitGraph
 from synapse_git.repo.file_versions import FileVersion
 from synapse_git.repo.mainlines import Mainlines
 
-# An explicit claim, with its `paths`, and with `until_merged` and `report` if it has them.
+# The hub's JSON for a claim that somebody took with `claim`. It has `paths`, and may have `until_merged` and `report`.
 type ClaimDocument = Mapping[str, Any]
 
 
 class Update(NamedTuple):
     """The change from the commit ``old`` to the commit ``new``, meant for a branch that is now at ``tip``.
 
+    For a push, ``old`` is ``tip``. For ``check --commits``, ``old`` is the merge base of ``tip`` and ``new``.
+
     Attributes:
         branches: the commit of each branch of the team's repository before the update, by name.
         main: the name of the main branch.
-        long_lived: the names of the long-lived branches. Each has the commit after which its changes count, or ''.
+        long_lived: maps each long-lived branch, such as main or release/2.1, to '' or to a commit. With a commit, only
+            the branch's later changes can let the update pass. The ``pre-push`` hook does not apply this rule to a push
+            that creates a branch. So if its clone has created one since the claim, it gives the commit of that push.
     """
 
     old: str
@@ -44,7 +56,10 @@ class Update(NamedTuple):
 
     @classmethod
     def of(cls, lines: Mainlines, folder: str, target: str, old: str, new: str) -> Update:
-        """Describe a push that moves the branch ``target``. The team's branches are the refs below ``folder``."""
+        """Describe a push that moves the branch ``target``.
+
+        ``folder`` is the prefix of the refs that stand for the team's branches, such as ``refs/remotes/origin/``.
+        """
         refs = (ref for ref in lines.refs.values() if ref.name.startswith(folder) and not ref.leads_to)
         branches = {ref.name.removeprefix(folder): ref.commit for ref in refs} | {target: old}
         long_lived = dict.fromkeys(filter(lines.is_long_lived, branches), "")
@@ -52,7 +67,10 @@ class Update(NamedTuple):
 
 
 class Trespass(NamedTuple):
-    """The ``paths`` under a ``claim`` that change other than as its holder has. A missing ``report`` is empty."""
+    """The ``paths`` under a ``claim`` whose change is not known to be the holder's.
+
+    ``report`` is the claim's report. It is an empty report if the claim has none, or an invalid one.
+    """
 
     claim: ClaimDocument
     report: WorkReport
@@ -60,9 +78,14 @@ class Trespass(NamedTuple):
 
 
 def trespasses(repository: git.Access, update: Update, claims: Sequence[ClaimDocument]) -> list[Trespass]:
-    """Return the ``claims`` that stand in the way of ``update``. A claim whose merge the base shows does not."""
+    """Return a `Trespass` for each of the ``claims`` that stands in the way of ``update``.
+
+    An ``--until-merged`` claim is left out if its work was merged before the update. Such a claim is still listed as
+    long as no hub has fetched the merge.
+    """
     span = update.old, update.new
     changes = file_changes.in_spans(repository, [span])[span]
+    # The cheap comparison comes first. Only what it cannot explain needs the history and the patches.
     found = unreported(claims, [change.after for change in changes.values()])
     found = found and _unrecognised(repository, update, changes, found)
     awaited = [one.report for one in found if one.claim.get("until_merged")]
@@ -71,7 +94,11 @@ def trespasses(repository: git.Access, update: Update, claims: Sequence[ClaimDoc
 
 
 def unreported(claims: Sequence[ClaimDocument], files: Sequence[FileVersion]) -> list[Trespass]:
-    """Compare ``files`` only with the object ids and modes in the reports. This needs no repository."""
+    """Return, for each claim, the claimed ``files`` whose object id and mode are not in its report.
+
+    This needs no repository. Paths are matched with the claims regardless of case and Unicode normalisation.
+    """
+    # Index the files by their own path (`at`), and by that path and each folder above it (`beneath`).
     at, beneath = defaultdict[str, set[FileVersion]](set), defaultdict[str, set[FileVersion]](set)
     for file in files:
         path = repo_paths.fold(file.path)
@@ -80,6 +107,7 @@ def unreported(claims: Sequence[ClaimDocument], files: Sequence[FileVersion]) ->
             beneath[folder].add(file)
     found = []
     for claim in claims:
+        # A claim without paths covers the whole tree.
         scope = [repo_paths.fold(repo_paths.from_wire(path)) for path in claim["paths"]] or [repo_paths.ROOT]
         # A file that takes the place of a folder also changes what is claimed in that folder.
         claimed = {*beneath[path] for path in scope} | {*at[up] for path in scope for up in repo_paths.upwards(path)}
@@ -97,7 +125,12 @@ def _report_of(claim: ClaimDocument) -> WorkReport:
 def _unrecognised(
     repository: git.Access, update: Update, changes: Mapping[str, Change], suspects: Sequence[Trespass]
 ) -> list[Trespass]:
-    """Keep the paths of ``suspects`` whose change equals none in the report, and none on a branch that counts."""
+    """Return the ``suspects``, as `unreported` has found them, without the paths whose change can be explained.
+
+    A change is explained if its digest is in the report, or if it equals a change in `_holders_spans` or in
+    `_promoted_spans`. A suspect with no path left is dropped.
+    """
+    # The graph answers only for the commits that it is given, so collect all that the two kinds of span ask about.
     heads = {update.tip, update.new, *(update.branches[name] for name in update.long_lived)}
     heads.update(update.long_lived.values())
     for suspect in suspects:
@@ -108,7 +141,8 @@ def _unrecognised(
     holders = [{*_holders_spans(graph, update, suspect.report)} for suspect in suspects]
     in_span = file_changes.in_spans(repository, promoted.union(*holders), {*suspect.paths for suspect in suspects})
 
-    # For each suspect's path that no object id settles: the changes whose digests would let it pass.
+    # A "model" is a change of the same path in one of those spans. A path passes if a model ends in the same version.
+    # For each suspect, keep the other paths with their models, whose digests are compared next.
     models: list[dict[str, list[Change]]] = []
     for suspect, spans in zip(suspects, holders, strict=True):
         sources = [in_span[span] for span in promoted | spans]
@@ -130,10 +164,15 @@ def _has_version(models: Collection[Change], change: Change) -> bool:
 
 
 def _holders_spans(graph: CommitGraph, update: Update, report: WorkReport) -> Iterator[Span]:
-    """Yield the holder's changes: up to each reported commit, and up to its branch as it is now."""
+    """Yield the spans from where each reported branch leaves its base: to the reported commit, and to its tip.
+
+    The tip may have further commits, such as a reviewer's suggestion. It counts only if it contains the reported
+    commit.
+    """
     base = update.branches.get(report.base, update.tip)
     for branch in report.branches or ():
-        # Once the commit is merged, every new branch of that name contains it.
+        # Skip a merged commit. Somebody may reuse the branch's name for a new branch from the base. That branch would
+        # contain the commit too, and its changes would pass as the holder's.
         if graph.contains(base, branch.commit):
             continue
         for end in (branch.commit, update.branches.get(branch.name, "")):
@@ -142,9 +181,11 @@ def _holders_spans(graph: CommitGraph, update: Update, report: WorkReport) -> It
 
 
 def _promoted_spans(graph: CommitGraph, update: Update) -> Iterator[Span]:
-    """Yield the files as the updated branch or main has them, and what other long-lived branches have changed.
+    """Yield the spans whose changes are on a long-lived branch already, and so may be "promoted" to another.
 
-    An old release branch has old versions of many files, and lacks newer ones. To go back to those is no promotion.
+    An example is a push of main to ``production``. The updated branch and main count with their present files. Any
+    long-lived branch also counts with what it has changed since it left the updated branch. Its other files do not
+    count: an old release branch has old versions of many files, and a push must not restore those.
     """
     yield update.old, update.tip
     yield update.old, update.branches.get(update.main, update.tip)
@@ -152,13 +193,13 @@ def _promoted_spans(graph: CommitGraph, update: Update) -> Iterator[Span]:
         # The update may bring only the earlier commits of that branch, such as those up to a tag.
         for heads in ([update.branches[name]], [update.branches[name], update.new]):
             end, fork = graph.merge_base(*heads), graph.merge_base(start or update.tip, *heads)
-            # Commits that the updated branch had already are no promotion: a forced push goes back to them.
+            # Skip commits that the updated branch contains already. Otherwise a forced push could go back to them.
             if fork and not graph.contains(update.tip, end):
                 yield fork, end
 
 
 def verdict(found: Sequence[Trespass]) -> dict[str, Any]:
-    """Return the JSON verdict on a change with these trespasses, without ``now``."""
+    """Return the JSON verdict on a change with these trespasses. The caller adds the hub's time as ``now``."""
     if not found:
         return {"verdict": "allow", "conflicts": []}
     conflicts = []

@@ -1,7 +1,9 @@
-"""Define what a team knows about the work under an explicit claim.
+"""Define the report in which the holder of a claim tells the team what she has pushed. Start at `WorkReport`.
 
-The holder's hub writes the report. Other machines use it to tell the holder's own changes from anybody else's, and to
-prove that those changes were merged. It says nothing about the content of work that she has not begun to push.
+Ana reserves a file with ``claim``, and pushes a branch that changes it. Other machines must let her change into main,
+and refuse anybody else's. So her hub (the background server) attaches a report to the claim, which names her branches
+and her versions of the claimed files. `recognition` compares a push with the report, and `arrival` uses the report to
+prove that her work is merged. A report says nothing about the content of work that she has not begun to push.
 """
 
 import re
@@ -23,7 +25,8 @@ _MODE = re.compile(r"([0-7]{6})?")
 class ReportedFile(msgspec.Struct, frozen=True, gc=False):
     """A claimed file as the holder's pushed branch has it. For a deleted file, ``mode`` and ``oid`` are empty.
 
-    ``digest`` stands for the branch's change of the file. It is empty for a binary file. See `file_changes`.
+    ``digest`` is a hash of the branch's patch of the file, without line numbers. It is empty if there is no patch to
+    hash, as for a change of a binary file. See `file_changes`.
     """
 
     path: WirePath
@@ -32,7 +35,7 @@ class ReportedFile(msgspec.Struct, frozen=True, gc=False):
     digest: str = ""
 
     def __hash__(self) -> int:
-        # A path that is not UTF-8 is a dict, which has no hash.
+        # msgspec's own hash would fail for a path that is not UTF-8, since the JSON form of such a path is a dict.
         return hash((self.version, self.digest))
 
     @property
@@ -40,7 +43,7 @@ class ReportedFile(msgspec.Struct, frozen=True, gc=False):
         return FileVersion(from_wire(self.path), self.mode, self.oid)
 
     def is_valid(self) -> bool:
-        """Return true if the path is inside the repository, and the other fields have Git's form."""
+        """Return true if the path is inside the repository, and ``mode`` and ``oid`` have Git's form."""
         try:
             path = normalise(from_wire(self.path))
         except InvalidScope:
@@ -49,9 +52,10 @@ class ReportedFile(msgspec.Struct, frozen=True, gc=False):
 
 
 class ReportedBranch(msgspec.Struct, frozen=True, gc=False):
-    """A branch of the team's repository, and a commit that the holder has pushed to it, or is pushing.
+    """A remote branch, and a commit that the holder has pushed to it, or is pushing.
 
-    If ``is_work`` is false, the commit passes as hers, but the claim does not wait for its merge.
+    If ``is_work`` is false, the commit's changes pass as the holder's, but the claim does not wait for their merge. An
+    example is a pull request that she opened from another branch before she took the claim.
     """
 
     name: str
@@ -60,18 +64,19 @@ class ReportedBranch(msgspec.Struct, frozen=True, gc=False):
 
 
 class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """The holder's work on the paths of a claim.
+    """The holder's "work": the commits under a claim's paths whose merge the claim waits for.
 
     Attributes:
         base: the branch on the team's remote that the work is to be merged into, such as ``main``.
-        base_commit: the commit of that branch with which the holder has compared its work.
-        files: the claimed files in which the holder's pushed branch differs from the base.
-        has_further_work: the holder has changes that ``files`` lacks. They are uncommitted, unpushed, or beyond
-            `MAX_REPORTED_FILES`.
-        branches: the pushed branches. It is None if 0.18.0 has written the report or passed it on, since that release
-            drops this field, the following ones and the digests.
-        other_files: the claimed files of the branches that are not the claim's work.
-        is_incomplete: ``files`` had no room for all pushed work, or the claim was handed on with further work.
+        base_commit: the commit of that branch with which the holder's hub has compared the work.
+        files: the claimed files in which the pushed work differs from the base. A path can occur in several versions.
+        has_further_work: the arrival of ``files`` in the base would not prove that all work is merged. For example,
+            some work is uncommitted, unpushed, or meant for another base, or ``files`` had no room for it.
+        branches: the pushed branches. It is None if a hub of release 0.18.0 has written the report or passed it on.
+            That release drops this field, the next two fields, and the digests.
+        other_files: the claimed files of the branches whose ``is_work`` is false.
+        is_incomplete: the report lacks work that a later holder of the claim cannot find. Either ``files`` had no room
+            for all pushed work, or the claim was handed to another agent while it had further work.
     """
 
     base: str = ""
@@ -84,7 +89,7 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 
     @property
     def all_files(self) -> tuple[ReportedFile, ...]:
-        """The versions that pass as the holder's."""
+        """The versions that a check accepts as the holder's, whether or not the claim waits for their merge."""
         return self.files + self.other_files
 
     @property
@@ -98,7 +103,7 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         return bool(self.files) and not self.has_further_work
 
     def agrees_with(self, other: WorkReport | None) -> bool:
-        """Return true if the reports are equal in the fields that both have."""
+        """Return true if the reports are equal. If either comes from 0.18.0, compare only what that release keeps."""
         if other and None in (self.branches, other.branches):
             return self._basics() == other._basics()
         return self == other
@@ -111,7 +116,11 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         return len(self.all_files) <= MAX_REPORTED_FILES and len(msgspec.json.encode(self)) <= MAX_REPORT_BYTES
 
     def shortened(self) -> WorkReport:
-        """Return a report that `fits`. What it leaves out of ``files`` still passes by its branch."""
+        """Return a report that `fits`: drop ``other_files``, then halve ``files`` as needed, then drop branches.
+
+        A check still recognises a dropped file if the report names its branch, and the checking repository has the
+        branch's commit.
+        """
         report = self if self.fits() else replace(self, other_files=())
         while not report.fits():
             if report.files:
@@ -122,10 +131,11 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         return report
 
     def may_be_incomplete(self) -> bool:
-        """Return true if ``files`` may lack work that a new holder cannot report."""
+        """Return ``is_incomplete``, or a cautious guess at it for a report from 0.18.0, which drops that field."""
         if self.is_incomplete or self.branches is not None:
             return self.is_incomplete
-        # 0.18.0 drops the mark, so any list that could be the half of one that does not fit counts.
+        # `shortened` halves a list that does not fit. So assume that it did, if twice this list plus one file would not
+        # fit.
         return not replace(self, files=(*self.files, *self.files, *self.files[:1]), other_files=()).fits()
 
     def is_valid(self) -> bool:

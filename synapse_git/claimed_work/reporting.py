@@ -1,6 +1,8 @@
-"""Write the report of a claim's work for the team, and prove from a report that its work is merged.
+"""Write the report that tells a team what the holder of a claim has pushed. Start at `write`.
 
-`tracking` explains "work" and "base". Functions may raise `CheckoutError`.
+A claim's "work" is the commits under its paths whose merge the claim waits for. Their "base" is the long-lived branch,
+such as main, that they will be merged into. `tracking` finds the work in one clone, and this module turns it into a
+`WorkReport`. Functions may raise `CheckoutError`.
 """
 
 from collections.abc import Mapping, Sequence
@@ -25,14 +27,23 @@ class _Pushed(NamedTuple):
 
 
 def write(work: Work, now: Branches, found: Mapping[str, Unmerged | None], covered: Covered) -> WorkReport:
-    """Report the work that `tracking.survey` has ``found``. The caller adds whether any is uncommitted."""
+    """Return the report for one clone. The caller sets ``has_further_work`` if some work is uncommitted.
+
+    Args:
+        work: what the hub remembers of the claim in this clone.
+        now: the clone's branches at this moment.
+        found: for each ref with work, what its base lacks, or None if it has no base. `tracking.survey` finds this.
+        covered: selects the claimed files from a list of files.
+    """
     lacking = {ref: unmerged for ref, unmerged in found.items() if unmerged and unmerged.files}
     local_tips = {work.changes[ref].tip for ref in lacking if not ref.startswith(FETCHED)}
+    # The work on remote-tracking refs, whose names begin with `FETCHED`.
     fetched = [
         _Pushed(now.lines.name_of(ref), work.changes[ref].tip, lacking[ref])
         for ref in sorted(lacking)
         if ref.startswith(FETCHED)
     ]
+    # The holder's pushes. The `pre-push` hook announces a push before Git sends it, so no ref may show it yet.
     announced = [
         _Pushed(name, push.new, unmerged)
         for name, push in sorted(work.pushes.items())
@@ -42,6 +53,8 @@ def write(work: Work, now: Branches, found: Mapping[str, Unmerged | None], cover
     if not targets:
         return WorkReport(branches=())
 
+    # An announced push adds to the work only if it pushes the tip of a local branch with work. The files of the commits
+    # that are not awaited go into `other_files`.
     awaited = _awaited(work, now, fetched, [pushed for pushed in announced if pushed.commit in local_tips])
     # A report names one base, so nobody else can prove the merge of work that is meant for two.
     lacks_one_base = len(set(targets)) > 1 or None in found.values()
@@ -60,17 +73,21 @@ def write(work: Work, now: Branches, found: Mapping[str, Unmerged | None], cover
 
 
 def _likely_base(work: Work, now: Branches, announced: Sequence[_Pushed]) -> list[Ref]:
-    """Return at most one base for a claim without unmerged work: that of the grant's branch, or else of a push."""
+    """Return at most one base for a claim without unmerged work.
+
+    That is the base of the branch on which the claim was taken, or else the base of a push.
+    """
     of_grant = now.targets(now.bases_of(work.granted_on, now.tip(work.granted_on))) if work.granted_on else []
     return [*of_grant, *(pushed.unmerged.base for pushed in announced)][:1]
 
 
 def _awaited(work: Work, now: Branches, fetched: Sequence[_Pushed], announced: Sequence[_Pushed]) -> set[str]:
     """Return the pushed commits whose merge ends the claim."""
-    # An announced push takes the place of the branch's previous version, which still passes in case the push fails.
+    # If the holder is pushing a new version of a branch, wait for that version only. The previous version stays in the
+    # report with `is_work` false, so it still passes if the push fails.
     replaced = {(pushed.name, work.pushes[pushed.name].old) for pushed in announced}
     commits = {pushed.commit for pushed in (*fetched, *announced) if (pushed.name, pushed.commit) not in replaced}
-    # The lower branch of a stack may be squashed together with the upper one, so it need not arrive by itself.
+    # If one branch is built on another, both may be squashed into one commit. So wait only for the upper branch.
     return {commit for commit in commits if not any(now.contains(other, commit) for other in commits - {commit})}
 
 
@@ -80,6 +97,7 @@ def _is_within(now: Branches, tip: str, pushed: set[str], covered: Covered) -> b
 
 
 def _files(now: Branches, pushed: _Pushed) -> list[ReportedFile]:
+    """List the claimed files of ``pushed`` that its base lacks, each with the digest of its unmerged change."""
     digests = now.digests(pushed.unmerged.fork, pushed.commit, frozenset(pushed.unmerged.files))
     return [
         ReportedFile(to_wire(path), mode, oid, digests.get(path, ""))
@@ -93,7 +111,10 @@ def _in_order(files: set[ReportedFile]) -> tuple[ReportedFile, ...]:
 
 
 def of_all_clones(reports: Sequence[WorkReport]) -> WorkReport:
-    """Combine the reports of a machine's clones. Nobody else can prove the merge of work that is in two of them."""
+    """Combine the reports of a machine's clones, of which there must be at least one.
+
+    If several clones have work, the result has ``has_further_work``, so that no other machine ends the claim.
+    """
     with_work = [report for report in reports if report.files or report.has_further_work]
     first = (with_work or [report for report in reports if report.base] or reports)[0]
     return replace(

@@ -1,7 +1,8 @@
 """Connect to a team's owner with nothing but its URL and a token, to join the team or to list its claims.
 
-The owner is the hub that grants the team's claims. The token has the fingerprint of the owner's certificate, and
-nothing is sent to a server with another certificate. This module needs no hub on this machine, and stores nothing.
+The owner is the hub (our background server) that grants the team's claims. A token holds a secret, and the fingerprint
+of the owner's TLS certificate. No request is sent to a server with another certificate. This module needs no hub on
+this machine, and stores nothing. Start at `read_claims` or `connect`.
 """
 
 import base64
@@ -27,6 +28,7 @@ def read_claims(url: str, env: Mapping[str, str]) -> dict[str, Any]:
     except ValueError:
         raise UsageError("--owner needs SYNAPSE_TOKEN to be set to a token of `team invite --read-only`") from None
     body = json.dumps({"secret": base64.b64encode(secret).decode()})
+    # "hub" only fills the `Host` header. The request uses the socket whose certificate `connect` has checked.
     with closing(http.client.HTTPConnection("hub")) as exchange:
         exchange.sock = connect(url, fingerprint)
         exchange.sock.settimeout(CLIENT_DEADLINE_SECONDS)
@@ -48,7 +50,7 @@ def connect(url: str, fingerprint: bytes) -> ssl.SSLSocket:
         # Do not quote the text, which may be a token in the wrong place.
         detail = "the URL is no address of a hub. It is https://HOST:PORT, as the owner printed it"
         raise _refusal("INVALID_REQUEST", detail)
-    # The fingerprint takes the place of the usual checks.
+    # Check neither the issuer nor the host name. The certificate is compared with the fingerprint below instead.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     try:
@@ -69,6 +71,7 @@ def certificate_of(connection: ssl.SSLSocket) -> bytes:
 
 
 def _host_and_port(url: str) -> tuple[str, int] | None:
+    """Return the host and port of ``https://HOST:PORT``, or None if ``url`` has any other form."""
     with suppress(ValueError):
         parts = urlsplit(url)
         has_more = "@" in parts.netloc or parts.path.strip("/") or parts.query or parts.fragment
@@ -95,6 +98,7 @@ def _no_answer(url: str, error: Exception) -> str:
 
 def _wrong_certificate(url: str, certificate: bytes) -> str:
     """Return the error message for a certificate that does not match the token."""
+    # Hubs' certificates have this common name, which tells another hub from a proxy.
     if tokens.COMMON_NAME.encode() in certificate:
         return (
             f"the hub at {url} is not the hub that gave the token out. Nothing was sent to it. "

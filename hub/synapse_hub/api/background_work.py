@@ -1,8 +1,8 @@
 """Run the hub's periodic upkeep, and let a client wait until the hub has finished its background work.
 
 The hub acts on many things later: a saved file is recorded after a pause, a commit is found by a poll, and a teammate's
-claim arrives by the feed. A test must know when all that is over, above all to show that something has not happened.
-Start at `BackgroundWork.settle`.
+claim arrives by the "feed", the stream of events from another hub (a "peer"). A test must know when all that is over,
+above all to show that something has not happened. Start at `BackgroundWork.settle`.
 """
 
 import asyncio
@@ -22,7 +22,10 @@ _POLL_S = 0.005
 
 
 class BackgroundWork:
-    """Use this class on the event loop only. ``housekeeping`` may block, so it is called in a thread."""
+    """Runs one round of upkeep at a time. Use this class on the event loop only.
+
+    ``housekeeping`` does one round. It may block, so it is called in a thread.
+    """
 
     def __init__(
         self, services: Services, histories: Histories, conflicts: ConflictWatch, housekeeping: Callable[[], None]
@@ -46,13 +49,15 @@ class BackgroundWork:
         """
         for peer in [*self._services.team.peers]:
             await self._catch_up_with(peer)
-        # A worktree may have come into use just now.
+        # A worktree may have come into use just now. Its changes are recorded only once it is watched.
         watch_used_worktrees(self._services, self._histories, self._conflicts)
         await self._finish_jobs()
         await self._publish_changes()
-        # A poll skips what an earlier poll still works on, and the earlier one may have missed the latest change.
+        # The upkeep's polls skip whatever an earlier poll still works on, and that poll may have missed the latest
+        # change. So let the earlier polls finish first.
         await self._finish_jobs()
-        # If the client disconnects, the round's thread goes on. So the round must keep its lock.
+        # If the client disconnects, this coroutine is cancelled, but the round's thread goes on. The shield keeps the
+        # lock held until that thread ends.
         await asyncio.shield(self.run_upkeep())
         await self._finish_jobs()
 
@@ -60,6 +65,7 @@ class BackgroundWork:
         """Wait until this hub has handled the feed of ``peer`` up to the peer's latest event, if the peer answers."""
         feeds = self._services.peer_feeds
         if feeds.get(peer):
+            # Every answer has the number of the peer's latest event as `seq`. A reply with a `reason` is a refusal.
             reply = await self._services.forwarder.ask(peer, PING_ROUTE, b"{}")
             if not isinstance(reply, Refusal) and not reply.reason:
                 await _until(lambda: feeds.has_handled(peer, reply.document["seq"]))
@@ -74,8 +80,9 @@ class BackgroundWork:
         await _until(lambda: all(checkout.is_done_until(now) for checkout in checkouts))
 
     async def _finish_jobs(self) -> None:
-        """Wait for the counted jobs, then for the commands that they have queued, then for the jobs of those."""
+        """Wait for the jobs that `threads` counts, then for the commands that they have queued, then for new jobs."""
         await _until(threads.is_idle)
+        # This command adds no event. It only waits for its turn behind the commands that are already queued.
         await self._services.transact(ProbeJournal())
         await _until(threads.is_idle)
 

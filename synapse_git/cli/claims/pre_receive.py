@@ -1,7 +1,11 @@
-"""Check a push against the team's explicit claims, as the hook of a Git server (``check --pre-receive``).
+"""Refuse a push that changes claimed files, as the hook of a Git server (``check --pre-receive``). Start at `check`.
 
-Git keeps the pushed objects in a quarantine until the hook accepts them. Only the hook's environment leads there, so
-this process compares the commits itself, and asks a hub only for the claims. Start at `check`.
+Only long-lived branches such as main are checked, and only against the claims that people or agents took with
+``claim``. `recognition` lets the holder's own changes pass.
+
+Git keeps the pushed objects in a quarantine directory until the hook accepts them, and only the hook's environment
+variables point there. So this process compares the commits itself, and asks a hub (our background server) only for the
+claims.
 """
 
 import os
@@ -26,11 +30,16 @@ _INPUT_LINE = re.compile(r"([0-9a-f]{40,64}) ([0-9a-f]{40,64}) (.+)")
 
 
 def check(context: Context, owner_url: str | None) -> int:
-    """Read the hook's input, print any refusal, and return the exit status."""
+    """Read the hook's input, print any refusal, and return the exit status.
+
+    With ``owner_url``, the claims come from the team's owner (the hub that grants them), and this machine need not be
+    in the team.
+    """
     # Anybody who may push can push a `refs/replace/` ref, which would make one commit look like another.
     repository = git.Access({**context.env, "LC_ALL": "C", "GIT_NO_REPLACE_OBJECTS": "1"}, ("-C", context.directory))
     git_dir = git.output(repository, "rev-parse", "--path-format=absolute", "--git-common-dir")
     updates = dict(_long_lived_updates(repository, git_dir, os.fsdecode(sys.stdin.buffer.read())))
+    # A push that moves no long-lived branch asks no hub.
     if refusal := updates and _refusal(repository, updates, _list_claims(context, git_dir, owner_url)):
         context.answer(refusal, "\n".join(texts.refusal(refusal)))
         return EXIT_REFUSED
@@ -40,7 +49,7 @@ def check(context: Context, owner_url: str | None) -> int:
 
 
 def _long_lived_updates(repository: git.Access, git_dir: str, hook_input: str) -> Iterator[tuple[str, Update]]:
-    """Yield the name and the move of each long-lived branch. Deleting a branch changes no file."""
+    """Yield the name and the move of each long-lived branch that the push creates or moves, but does not delete."""
     # Clones take the server's HEAD for their main branch, whatever its name.
     lines, default = mainlines.read(git_dir), refs.branch(git_dir)
     # Git gives the hook at least one line. If there is none, another program has read them, and nothing may pass.
@@ -55,7 +64,8 @@ def _long_lived_updates(repository: git.Access, git_dir: str, hook_input: str) -
         is_long_lived = ref.startswith(LOCAL) and (branch == default or lines.is_long_lived(branch))
         if not (is_long_lived and new.strip("0")):
             continue
-        # A new branch is checked from where it leaves main, since main may later take whatever it has changed.
+        # An old id of all zeros means a new branch. Once it exists, its changes may pass into main as those of a
+        # long-lived branch. So check them now, from its merge base with main. Without a merge base, nothing is checked.
         if lines.main and not old.strip("0"):
             old = ancestry.merge_base(repository, lines.main.published.commit, new)
         if old.strip("0"):
@@ -64,7 +74,11 @@ def _long_lived_updates(repository: git.Access, git_dir: str, hook_input: str) -
 
 
 def _list_claims(context: Context, git_dir: str, owner_url: str | None) -> Mapping[str, Any]:
-    """List the team's claims. While the team's owner is away, this machine's hub gives the last known ones."""
+    """Return the team's claims as a hub's JSON: from the owner at ``owner_url``, or else from this machine's hub.
+
+    If the owner does not answer, this machine's hub gives the last known claims, unless ``synapse.guard.ownerDown`` is
+    ``refuse``.
+    """
     if owner_url:
         return owner_connection.read_claims(owner_url, context.env)
     values = git_config.cached(git_dir).settings

@@ -19,6 +19,7 @@ from synapse_git.protocol.rows import Counts, WorktreeRow, Writer
 from synapse_git.protocol.status import Listed
 from synapse_git.views import conflict_items, worktree_rows
 
+# The most files that are listed for one conflict.
 _MAX_PATHS = 100
 
 _Document = dict[str, Any]
@@ -55,13 +56,15 @@ def _fields(value: object, kind: type[msgspec.Struct]) -> _Document:
 
 
 def _writer(agent: Agent) -> _Document:
+    """Describe one writer: its uncommitted ``work`` as counts, and its ``asks`` as ids."""
     return _fields(agent, Writer) | {"work": _fields(agent.work, Counts), "asks": [ask.id for ask in agent.asks]}
 
 
 def _agents(context: Context, overview: Overview) -> list[_Document]:
-    """List each agent with its worktree, its line counts and, in the current worktree, the user's request.
+    """List each agent with its worktree, its line counts and, in the current worktree, the user's prompt to it.
 
-    The user is listed too, but only for worktrees that also have an agent.
+    The user is listed too, under the name ``you``, but only for worktrees that also have an agent. Worktrees that the
+    hub does not know are left out.
     """
     listed = []
     for row in overview.rows:
@@ -75,6 +78,7 @@ def _agents(context: Context, overview: Overview) -> list[_Document]:
 
 
 def _branches(overview: Overview) -> list[_Document]:
+    """Return the document's ``branches``: one entry for each worktree, with its writers and predicted conflicts."""
     by_root = conflict_items.by_worktree(overview.conflicts)
     branches = []
     for row in worktree_rows.by_urgency(overview.rows):
@@ -85,9 +89,10 @@ def _branches(overview: Overview) -> list[_Document]:
 
 
 def _local_conflicts(conflicts: Sequence[Conflict], rows: Sequence[OverviewRow]) -> list[_Document]:
-    """Describe a worktree's textual conflicts with the main branch and with other local worktrees.
+    """Describe a worktree's textual merge conflicts, except those with work on other machines.
 
-    The other worktree is identified by its id, or by its root if the hub does not know it.
+    ``with`` identifies the other worktree by its id, or by its root if the hub does not know it. It is '' if the other
+    side is a branch without a worktree, such as main.
     """
     ids = {os_paths.from_wire(row.root): row.worktree for row in rows if row.worktree}
     named = []

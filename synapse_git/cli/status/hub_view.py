@@ -1,7 +1,8 @@
-"""Get the worktree rows and the "Needs you" items of `status` from the overview of the hub (the background server).
+"""Get the worktree rows and the "Needs you" items of `status` from the hub (the background server).
 
-Start at `read`. The hub runs Git only in repositories that have our Git hooks (the "guard"). So for any other
-repository, the command reads the branches itself.
+The hub's "overview" has a row for each worktree, and an item for each thing that needs the user's attention. The hub
+reads branches only in repositories that have our Git hooks (the "guard"). For any other repository, this module reads
+the branches itself, and adds them. Start at `read`.
 """
 
 import os
@@ -29,7 +30,7 @@ from synapse_git.views.conflict_items import Predicted
 from synapse_git.views.reader import Reader
 lazy from synapse_git.views import backlog, branch_states, needs_you
 
-# The hub runs Git for each repository, and counts the lines of each changed file.
+# How long to wait for the overview. The hub runs Git for each repository, and counts the lines of each changed file.
 _PATIENCE_S = 12 * CLIENT_DEADLINE_SECONDS
 
 
@@ -42,12 +43,14 @@ class HubView(NamedTuple):
 
 
 def read(context: Context, shown: Sequence[Listed], here: Checkout | None) -> HubView:
-    """Return the current state of the repositories of ``shown``. If none of them exists, use that of ``here``.
+    """Return the rows, items and predicted merge conflicts of the repositories that the worktrees ``shown`` belong to.
 
-    The rows of ``shown`` come first, in that order. Raises: Refused, HubUnreachable.
+    If none of those worktrees is still on disk, use the repository of the current checkout, ``here``. The rows of
+    ``shown`` come first, in that order. Raises: Refused, HubUnreachable.
     """
     present = [listed for listed in shown if not listed.gone]
     repositories = {listed.repository for listed in present} or ({here.outer.common_dir} if here else set())
+    # The hub counts uncommitted lines from its edit history, so bring that history up to date first.
     has_history = {}
     for repository in repositories - {""}:
         own = [listed for listed in present if listed.repository == repository]
@@ -70,6 +73,7 @@ def read(context: Context, shown: Sequence[Listed], here: Checkout | None) -> Hu
 
 
 def _ask_hub(context: Context, worktrees: Sequence[str]) -> OverviewData:
+    """Fetch the overview of the repositories of these worktree ids, worded for the agent that runs this command."""
     headers = [
         ("Synapse-Agent", texts.percent_encoded(hub_client.Asker.agent)),
         ("Synapse-Worktrees", " ".join(map(texts.percent_encoded, worktrees))),
@@ -92,10 +96,13 @@ def _of_repository(
     # If the hub does not know the repository, it lists colleagues' messages under ''.
     own_items = (item for item in view.needs_you if item.repository in (repository, ""))
     items = {item.id: structs.replace(item, repository=repository) for item in own_items}
+    # The hub has not read the branches if it has sent no row, or if the repository lacks our Git hooks.
     if repository and not (rows and layout.has_guard(repository)):
         states, reader = {}, Reader.of(context)
         with suppress(CheckoutError):  # then the worktrees are shown without their commits
             states = branch_states.read(repository)
+        # Find the items here: `backlog` reads what the hub has stored, and `needs_you` makes items of that and the
+        # branches.
         stored = backlog.read(context.hub, repository, reader, lambda: states)
         found = needs_you.find(context.hub, dict.fromkeys(states, repository), stored, {}, reader, ())
         items |= {item.key: item.listed("") for item in found}
@@ -108,6 +115,7 @@ def _of_repository(
 
 
 def _empty_row(worktree: str, root: str, repository: str) -> OverviewRow:
+    """Return a row for a worktree for which the hub has sent none."""
     is_gone = not os.path.lexists(f"{root}/.git")
     return OverviewRow(
         worktree=worktree, root=os_paths.to_wire(root), name="", repository=repository, gone=is_gone, unrecorded=True
@@ -115,11 +123,15 @@ def _empty_row(worktree: str, root: str, repository: str) -> OverviewRow:
 
 
 def _of_gone(listed: Listed) -> OverviewRow:
+    """Return a row for a worktree that the hub knows, but that is no longer at its root directory."""
     return OverviewRow(worktree=listed.worktree, root=listed.root, name="", branch=listed.branch, gone=True)
 
 
 def _in_order(rows: Sequence[OverviewRow], shown: Sequence[Listed]) -> list[OverviewRow]:
-    """Sort ``rows`` like ``shown``, with the other worktrees last. Give each a name that is unique among them."""
+    """Sort ``rows`` like ``shown``, and give each a name that is unique among them.
+
+    The worktrees that are not in ``shown`` come last, and their id becomes ''.
+    """
     position = {listed.worktree: number for number, listed in enumerate(shown)}
     names = worktree_rows.short_names({repo_paths.from_wire(row.root) for row in rows})
     ordered = []

@@ -1,8 +1,13 @@
-"""Keep the reports of this machine's claims current, and end the claims whose work is merged.
+"""Tell the team what is pushed under this machine's claims, and end the claims whose work is merged.
 
-That concerns a claim that was taken with ``--until-merged``, any claim under ``releaseOn merge``, and, for its report,
-every explicit claim in a team. `tracking` and `reporting` read Git. This module decides when: only after a ref,
-a claimed file or the claim has changed. It never fetches. Start reading at `MergeWatch.poll`.
+A claim's "work" is what is committed under its paths. The merge of that work ends a claim that was taken with
+``--until-merged``, and any claim under the setting ``releaseOn merge``. In a team, each claim that was taken with
+``claim`` also has a "report" of its pushed work. The "owner", which is the hub that grants the team's claims, passes
+the report to the other hubs. With it, they can prove the merge while the holder's machine is away.
+
+`tracking` and `reporting` read Git. This module decides when to take such a "look": only after a ref, a claimed file or
+the claim has changed. It never fetches. Start reading at `MergeWatch.poll`, which calls `_follow` for a claim of this
+machine, and `_prove` for a claim of another machine.
 """
 
 import logging
@@ -61,10 +66,12 @@ class _Watched:
         noted: what the holder has done since the last look: a git dir, and the ref and id of a commit, if any.
         pushed: the pushes since the last look: a common dir, and the pushes by the name of the remote branch.
         scope: the claim's paths when the clones were last searched for earlier pushes.
-        stamp: what the last look depended on.
-        report, kept_by, is_merged: the results of the last look.
-        proved: the claim as it was when its report proved the merge.
-        delivered: the last report that the owner has accepted.
+        stamp: what the last look depended on, such as the state of the refs. None forces a new look.
+        ends_at_merge: the claim has ``--until-merged``, or its repository has ``releaseOn merge``.
+        report, is_merged: the results of the last look.
+        kept_by: the unmerged branches and a few uncommitted files that the last look has found, for ``status``.
+        proved: another machine's claim, as it was when its report proved the merge.
+        delivered: the last report that was sent to the owner, or None if that request failed.
         request: the latest request to the hub that has granted the claim.
     """
 
@@ -105,6 +112,7 @@ class _Findings:
     Attributes:
         opened: the checkouts in which the work is done, or else one checkout of each repository.
         branches: the branches with ``unmerged`` files.
+        changed: the claimed files that the work has changed, whether merged or not.
     """
 
     opened: list[Checkout] = field(default_factory=list)
@@ -129,7 +137,11 @@ class _Round:
 
 
 class MergeWatch(KnownMerges):
-    """Thread-safe. Do not call it on the event loop. ``state`` is the hub's state directory."""
+    """Watches the claims, and answers the questions of `KnownMerges`, which documents the overridden methods.
+
+    Thread-safe. The methods that read Git block, so do not call them on the event loop. ``state`` is the hub's state
+    directory.
+    """
 
     def __init__(self, services: Services, loop: EventLoop, checkouts: Checkouts, ends: ClaimEnds, state: str) -> None:
         self._services = services
@@ -138,9 +150,9 @@ class MergeWatch(KnownMerges):
         self._ends = ends
         self._file = WorkFile(state)
         self._watched = defaultdict(_Watched, {key: _Watched(works) for key, works in self._file.read().items()})
-        # The namespaces in which a claim ends with a merge.
+        # The namespaces (projects) in which a claim ends with a merge.
         self._awaited = set[str]()
-        # The last report of each claim of this machine, by the notice that tells the holder of its merge.
+        # The last report of each claim of this machine, by the text of the message that will announce its merge.
         self._reports_by_notice: dict[str, WorkReport] = {}
         self._merged_files: dict[str, frozenset[str]] = {}
         services.hub.subscribe(self._hear_of_merges)
@@ -170,7 +182,11 @@ class MergeWatch(KnownMerges):
         return self._merged_files
 
     def _hear_of_merges(self, events: Sequence[Event]) -> None:
-        """Remember whose work is merged. A member that was asleep learns that only from the notice to the holder."""
+        """Remember the commits and files of this machine's claims that have ended with their merge.
+
+        Another machine may end such a claim while this one is asleep. This hub then learns of the merge only from the
+        message to the holder, so it recognises that message by its text.
+        """
         for event in events:
             if not isinstance(event, MessageSent) or event.sender != HUB_AGENT:
                 continue
@@ -187,21 +203,24 @@ class MergeWatch(KnownMerges):
         """Note that ``writers`` have edited or committed ``paths``, spelled as in claims. Raises: CheckoutError."""
         taken_here = {claim.key for claim in self._services.claims.in_worktree(here.tree())}
         for claim in self._own():
+            # A `tree` without a worktree means that the claim applies to all checkouts of the project.
             counts_here = claim.key in taken_here or claim.tree == (here.namespace(), "")
             if counts_here and _covered(claim, here.outer, paths) and (claim.report or _ends_at_merge(claim, here)):
-                # A team's claim counts in all worktrees, so its holder may move on to another.
+                # The holder may go on in another worktree than the one in which she took the claim. There, only her own
+                # changes count as work.
                 if claim.key in taken_here or _works_for(claim, writers):
                     self._watched[claim.key].noted.append((here.git_dir, ref, commit))
                 self._watched[claim.key].stamp = None
-                # The commit may be merged before the next poll. A mere report can wait for that poll.
+                # The commit may be merged before the next poll, so look now. If the claim does not end with a merge,
+                # only its report changes, which can wait.
                 if commit and _ends_at_merge(claim, here):
                     in_thread(self.poll, claim.namespace)
 
     def before_push(self, here: Checkout, pusher: str, updates: Sequence[tuple[str, str, str, str]]) -> bool:
-        """Report what the holder is pushing. Return false if the owner may not have heard of it in time.
+        """Report what the holder is pushing, and wait up to `_REPORT_S` for the owner to accept the report.
 
-        ``pusher`` is '' for the user. Each update has the pushed ref, the remote branch's name, and its old and new
-        commit.
+        Return false if a report is known to be due by then, and the owner has not accepted it. ``pusher`` is '' for the
+        user. Each update has the pushed ref, the remote branch's name, and its old and new commit.
         """
         in_team = (claim for claim in self._own() if claim.report and claim.tree == (here.namespace(), ""))
         claims = [claim for claim in in_team if not pusher or _works_for(claim, [pusher])]
@@ -243,7 +262,7 @@ class MergeWatch(KnownMerges):
         """Poll the project of ``directory`` now, if a claim there ends with a merge."""
         with suppress(SynapseError, OSError):
             root = checkout.root_around(directory) if self._awaited else ""
-            # A rebase would pay for a look at each of its commits.
+            # Skip this during a rebase or a series of picks, which would pay for a look at each of its commits.
             if root and not operations.is_in_series(checkout.at(root)):
                 for namespace in self._awaited & {self._checkouts.at(root).namespace()}:
                     self._poll_briefly(namespace)
@@ -255,15 +274,17 @@ class MergeWatch(KnownMerges):
         futures.wait([in_thread(self.poll, namespace)], _CATCH_UP_S)
 
     def poll(self, namespace: str = "") -> None:
-        """Look at each claim for which something has changed. With a ``namespace``, also wait for the results.
+        """Look at each claim for which something has changed, and send the results to the hub that has granted it.
 
-        Call this in a new thread each time. If a claim's disk hangs, later calls skip that claim.
+        With a ``namespace``, look only at its claims, and wait briefly until a merged claim has ended. Call this in a
+        new thread each time. If a claim's disk hangs, later calls skip that claim.
         """
         services, before, this_round = self._services, [*self._watched], _Round()
         own = {claim.key: claim for claim in self._own() if claim.kind is ClaimKind.EXPLICIT or claim.key in before}
         claims = {claim.key: claim for claim in self._of_teams() if claim.until_merged} | own
         for key in before:
-            # After a restart, a member may not know all of its claims until the owner has answered.
+            # After a restart, this hub may not know all of its claims until the team's owner has answered. Until then,
+            # `silent_owner` names that owner, and a missing claim has not necessarily ended.
             has_ended = key not in claims and not services.claims.silent_owner(key)
             # Only the holder's machine reports on a claim, so forget the work of one that was handed on.
             is_handed_on = key in claims and key not in own and (self._watched[key].works or self._watched[key].report)
@@ -300,6 +321,7 @@ class MergeWatch(KnownMerges):
         return [claim for agent in agents for claim in state.owned(agent, now) if claim.worktree != NAMES_TREE]
 
     def _of_teams(self) -> Iterator[Claim]:
+        """Yield the claims of all machines in this hub's teams, except those that a merge has ended."""
         for namespace in self._services.team.settings.namespaces:
             yield from (claim for claim in self._services.claims.of_all_machines(namespace) if not claim.merged)
 
@@ -331,6 +353,7 @@ class MergeWatch(KnownMerges):
             watched.works.setdefault(common_dir, Work()).pushes.update(pushes)
             watched.stamp = None
         repositories = [(this_round.stamp(path), len(work.git_dirs)) for path, work in watched.works.items()]
+        # The merge may be fetched in any clone of the project, so a change of refs in any of them calls for a look.
         clones = self._clones(claim.namespace) if claim.until_merged and claim.report else []
         if watched.starts_look((claim.paths, claim.epoch, repositories, [*map(this_round.stamp, clones)])):
             # If the look fails, nobody may prove the merge from an outdated report.
@@ -338,7 +361,12 @@ class MergeWatch(KnownMerges):
             self._look(claim, watched, this_round)
 
     def _look(self, claim: Claim, watched: _Watched, this_round: _Round) -> None:
-        """Find the claim's work in each repository, and draw the conclusions."""
+        """Find the claim's work in each repository, and store the results in ``watched``.
+
+        Under ``releaseOn merge``, also end the claim on the paths whose work is merged.
+        """
+        # The holder's earlier pull requests must pass the team's checks too. Search for them whenever the claim's paths
+        # are new.
         if claim.report and watched.scope != claim.paths:
             watched.scope = claim.paths
             for clone in self._open_clones(self._clones(claim.namespace)):
@@ -355,7 +383,8 @@ class MergeWatch(KnownMerges):
                 return
             self._survey(claim, watched, here, this_round.branches(here), found)
         self._file.put(claim.key, watched.works)
-        # A commit during the look would have turned uncommitted work into work that the look has not seen.
+        # If a commit was made during the look, the look may have seen its changes neither as uncommitted nor on a
+        # branch. Conclude nothing then. The refs have changed, so the next poll looks again.
         if any(this_round.stamp(path) != refs.all_refs_stamp(path) for path in present):
             return
         self._conclude(claim, watched, found, present, this_round)
@@ -370,6 +399,7 @@ class MergeWatch(KnownMerges):
         """Set the results in ``watched`` from what was ``found`` in the repositories that are still ``present``."""
         gone = [work for path, work in watched.works.items() if path not in present and work.changes]
         if report := self._standing_report(claim, gone, found):
+            # The work is in no clone here, so every clone is compared with the report below.
             present = []
         elif found.reports:
             report = reporting.of_all_clones(found.reports)
@@ -414,9 +444,12 @@ class MergeWatch(KnownMerges):
         return {*_covered(claim, there.outer, self._ends.unfinished(there)) for there in checkouts}
 
     def _standing_report(self, claim: Claim, gone: Sequence[Work], found: _Findings) -> WorkReport | None:
-        """Return the last report, if it tells of work that no repository here has, and the holder has none of her own.
+        """Return the claim's last report if it must stay in force, and otherwise None.
 
-        That work is a giver's, or was in the clones that are ``gone``.
+        This machine may not have the work if another agent (one of the claim's ``givers``) has handed the claim over,
+        or if the clones with the work are ``gone``. The last report then stays until the holder has work of her own
+        here. While it stays, its branches are added to ``found``. After a handoff, so are the uncommitted claimed files
+        of all checkouts.
         """
         last = claim.report
         is_left_behind = gone and not found.unmerged
@@ -444,6 +477,8 @@ class MergeWatch(KnownMerges):
     # ---- telling the hub that has granted the claim ----
 
     def _send_report(self, claim: Claim, watched: _Watched) -> None:
+        """Start sending the last look's report to the owner, without waiting for the answer."""
+
         async def deliver(report: WorkReport) -> str:
             refusal = await claim_work.send_report(self._services, claim, report)
             watched.delivered = None if refusal else report
@@ -454,19 +489,25 @@ class MergeWatch(KnownMerges):
 
     def _send(self, claim: Claim, watched: _Watched, *, waits: bool) -> None:
         """Send the last look's result, if the claim does not show it yet. The next poll repeats a failed request."""
+        # A `revoked` claim has already been ended from another machine.
         if not claim.revoked and (watched.request is None or watched.request.done()):
             if watched.is_merged:
                 watched.request = self._loop.start(claim_work.end_as_merged(self._services, claim))
             elif watched.has_news(claim):
                 self._send_report(claim, watched)
-        # A check that follows at once must find the claim ended. The owner may be away, so wait only once.
+        # A check that follows at once must find the claim ended, so wait for that. The time counts from the look, so
+        # that later checks do not wait again while the owner is away.
         until = watched.looked_at + _CATCH_UP_S if waits and watched.is_merged else 0.0
         while time.time() < until and any(live.key == claim.key for live in (*self._own(), *self._of_teams())):
             time.sleep(0.05)
 
 
 def _works_for(claim: Claim, writers: Collection[str]) -> bool:
-    """Return true if one of ``writers`` is the holder. If the user holds the claim, her agents may do the work."""
+    """Return true if a change by ``writers`` counts as the holder's.
+
+    If the holder is an agent's session with a generated name, such as ``claude-1``, a writer must be that agent, its
+    subagent or its parent. For the user or a chosen name, any writer counts: the user's agents may do her work.
+    """
     is_holder = any(agent_names.related(writer, claim.owner) for writer in writers)
     return is_holder or not agent_names.is_session(claim.owner)
 
