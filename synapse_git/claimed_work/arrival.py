@@ -115,6 +115,10 @@ def _since_report(
 
 def _has_arrived(history: _FileHistory, traits: _Traits) -> bool:
     """Return true if the base has received the reported change of a file, and has undone none of it since."""
+    # A partial clone may lack the content of a step. For a text file, that step may have reverted a part of the work.
+    is_readable = all("" not in traits[step] | traits[step.undone()] for step in history.steps)
+    if history.file.digest and not is_readable:
+        return False
     reported = {history.file.version, history.file.digest} - {""}
     arrivals = [last for _, last, run in history.runs() if not reported.isdisjoint((run.after, *traits[run]))]
     if arrivals:
@@ -131,4 +135,4 @@ def _is_undone_after(step: int, history: _FileHistory, traits: _Traits) -> bool:
     # or shares a hunk. The empty digest, as of a binary file, matches nothing.
     earlier = {*(run.before, *traits[run]) for _, last, run in history.runs() if last <= step} | {history.file.digest}
     later = {*(run.after, *traits[run.undone()]) for first, _, run in history.runs() if first > step}
-    return bool(earlier & later - {""})
+    return bool((earlier & later) - {""})

@@ -55,6 +55,13 @@ def test_a_revert_of_one_of_her_commits_takes_the_work_back(proposed, how):
     assert is_proved()
 
 
+def test_a_clone_without_the_content_does_not_overlook_a_revert(proposed, tmp_path):
+    forge, holder, _ = proposed
+    forge.sh(MERGES["merge"].format("work") + " && git revert --no-edit work~")
+    forge.sh('git config uploadpack.allowFilter true && git clone -q --filter=blob:none "file://$PWD" ../partial')
+    assert not claimed_clones.Clone(tmp_path / "partial").proves(holder.report)
+
+
 def test_a_part_of_the_work_proves_nothing(proposed):
     forge, _, is_proved = proposed
     forge.sh("git cherry-pick work~")
