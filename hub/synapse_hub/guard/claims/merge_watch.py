@@ -219,15 +219,17 @@ class MergeWatch(KnownMerges):
     def before_push(self, here: Checkout, pusher: str, updates: Sequence[tuple[str, str, str, str]]) -> bool:
         """Report what the holder is pushing, and wait up to `_REPORT_S` for the owner to accept the report.
 
-        Return false if a report is known to be due by then, and the owner has not accepted it. ``pusher`` is '' for the
+        Return false unless the owner has accepted it by then, or no report was due. ``pusher`` is '' for the
         user. Each update has the pushed ref, the remote branch's name, and its old and new commit.
         """
         in_team = (claim for claim in self._own() if claim.report and claim.tree == (here.namespace(), ""))
         claims = [claim for claim in in_team if not pusher or _works_for(claim, [pusher])]
+        if not (claims and updates):
+            return True
         unheard = set[TaskKey]()
-        if claims and updates:
-            futures.wait([in_thread(self._announce, here, claims, updates, unheard)], _REPORT_S)
-        return not unheard
+        announcing = in_thread(self._announce, here, claims, updates, unheard)
+        futures.wait([announcing], _REPORT_S)
+        return announcing.done() and not announcing.exception() and not unheard
 
     def _announce(
         self,
