@@ -109,8 +109,10 @@ def unreported(claims: Sequence[ClaimDocument], files: Sequence[FileVersion]) ->
     for claim in claims:
         # A claim without paths covers the whole tree.
         scope = [repo_paths.fold(repo_paths.from_wire(path)) for path in claim["paths"]] or [repo_paths.ROOT]
+        claimed = {*beneath[path] for path in scope}
         # A file that takes the place of a folder also changes what is claimed in that folder.
-        claimed = {*beneath[path] for path in scope} | {*at[up] for path in scope for up in repo_paths.upwards(path)}
+        folders = {*repo_paths.upwards(path) for path in scope}
+        claimed |= {*at[folder] for folder in folders}
         report = _report_of(claim) if claimed else WorkReport()
         if others := claimed.difference(file.version for file in report.all_files):
             found.append(Trespass(claim, report, sorted(file.path for file in others)))

@@ -116,12 +116,14 @@ def of_all_clones(reports: Sequence[WorkReport]) -> WorkReport:
     If several clones have work, the result has ``has_further_work``, so that no other machine ends the claim.
     """
     with_work = [report for report in reports if report.files or report.has_further_work]
-    first = (with_work or [report for report in reports if report.base] or reports)[0]
+    with_base = [report for report in reports if report.base]
+    first = (with_work or with_base or reports)[0]
+    branches = [*(report.branches or ()) for report in reports]
     return replace(
         first,
         files=_in_order({*report.files for report in reports}),
         has_further_work=first.has_further_work or len(with_work) > 1,
-        branches=tuple(dict.fromkeys(*(report.branches or ()) for report in reports)),
+        branches=tuple(dict.fromkeys(branches)),
         other_files=_in_order({*report.other_files for report in reports}),
     )
 

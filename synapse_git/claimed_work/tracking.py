@@ -243,7 +243,8 @@ def _note_checkout(work: Work, now: Branches, git_dir: str, covered: Covered) ->
     is_taken_here = ref == work.granted_on or git_dir not in work.surveyed
     if relevant := _unmerged_commits(now, ref, tip, covered, () if is_taken_here else work.older_tips.values()):
         logs = reflogs.read(now.common_dir, [ref, reflogs.head_ref(now.common_dir, git_dir)])
-        made = [move for log in logs.values() for move in log if move.is_new_commit and move.commit in relevant]
+        moves = [*log for log in logs.values()]
+        made = [move for move in moves if move.is_new_commit and move.commit in relevant]
         if any(is_taken_here or ref not in work.older_tips or not move.rebased_onto for move in made):
             work.branches[ref] = ""
 
