@@ -5,6 +5,9 @@ entry that it refers to (`between_installs`). It must also match its manifests, 
 
 Each file has three versions: ``base`` without any changes, ``whole`` with all of them, and ``result`` with only the
 changes that stay. An "installer" has changed the lock file. A "declarer" has changed a package in the manifest.
+
+Two installs depend on each other unless the lock file shows that their packages are unrelated. We cannot tell that for
+Poetry, PDM, Pipenv, Composer and Go.
 """
 
 import posixpath

@@ -4,6 +4,8 @@ If Ana's new line calls `total()`, which Ben has added, her changes cannot be co
 is also called a "tie". Start at `find_dependencies`. Parsing is slow, so the words of the changed lines first decide
 which files need it.
 
+The check misses a new ``export *`` or alias, and pytest's fixtures. It may skip the code after an unclosed bracket.
+
 A `Cut` has three versions of a file: ``base`` without any changes, ``whole`` with all of them, and ``result`` with only
 the changes that stay. An "index" is a position among the lines of all versions, and a "row" is a position in one
 version. In this file:

@@ -2,6 +2,8 @@
 
 No hook reports a rewind, so the change would be credited to the user. `recognized` detects it from the content and the
 timing. A "turn" is the agent's work on one prompt, and a "checkpoint" is the file as a turn left it.
+
+The rewind of a whole session, or of a committed turn, may not be recognised. It then counts as the user's change.
 """
 
 import os
