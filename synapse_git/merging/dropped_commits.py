@@ -6,6 +6,9 @@ cases apart.
 
 The result only decides whether to ask or warn the user, never whether to delete something. All functions may raise
 `CheckoutError`.
+
+A match by patch id or by similar lines is good enough here, because the reflog still has the commits. We keep no ref on
+dropped commits, since that could preserve a secret.
 """
 
 from collections import defaultdict

@@ -1,6 +1,9 @@
 """Find new files on two branches that have the same sequence number, such as two migrations numbered 0003.
 
 Their names differ, so Git merges them without a conflict.
+
+A pull that repeats a number gets only a warning, since the framework's remedy needs both files. We do not look for two
+heads among Alembic's revisions: each framework would need a rule, and its own check finds them.
 """
 
 import re

@@ -6,6 +6,9 @@ the last commit that she made herself, so she never fetches what a reviewer or t
 
 A colleague then fetches just before the merge, at the merge, and a day later. The merge is also checked against her
 claim, and against the claims of the requests that were open beside it. Each surprise is printed with its kind.
+
+Requests that merge a long-lived branch are left out. A mirror keeps only the last version of a branch, so versions from
+before a forced push are not replayed.
 """
 
 import os

@@ -1,6 +1,9 @@
 """Hubs that are broken on purpose: each fault suite runs against one of them, and must notice.
 
 Each is an edit of the source text in a copy of the tree (`tree.copy`).
+
+A test says when its edit no longer applies. Adapt the edit so that it removes the same rule. If a broken hub passes,
+write the test that catches it, or delete the code that nothing needs.
 """
 
 from tests.faults.tree import breakage

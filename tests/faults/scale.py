@@ -1,4 +1,7 @@
-"""Choose how long the fault suites run: a short form with the other tests, or a long form with ``nox -s faults``."""
+"""Choose how long the fault suites run: a short form with the other tests, or a long form with ``nox -s faults``.
+
+If all cases of a test are long, CI runs one of them, at the sizes of the short form.
+"""
 
 import os
 from collections.abc import Collection, Iterable

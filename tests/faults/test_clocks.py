@@ -1,4 +1,8 @@
-"""No lease ends early or over a second late when the clock is set, or the machine sleeps or reboots."""
+"""No lease ends early or over a second late when the clock is set, or the machine sleeps or reboots.
+
+The exception is a clock that is set ahead, and corrected by a reboot. The hub takes that for a virtual machine's lost
+uptime, and extends leases by at most the time since its last event.
+"""
 
 import random
 import shutil

@@ -1,4 +1,7 @@
-"""Time limits that hold on a busy machine."""
+"""Time limits that hold on a busy machine.
+
+Such limits are checked only on Linux.
+"""
 
 import os
 import time

@@ -8,4 +8,7 @@ first, the repeated undo would find nothing, and the changes would stay staged.
 
 Lines are normally removed according to who wrote them. If the changes to a file are already committed, a clean merge by
 Git takes precedence, because it gives the same result as ``git revert``.
+
+A refused undo writes no conflict markers, since many refusals are about names or syntax, which markers cannot show. An
+undo covers one checkout, and an interrupted undo is not rolled back: nothing is lost, and the next command is printed.
 """

@@ -1,6 +1,8 @@
 """The command ``allow``: let the user approve an agent's blocked tool call.
 
 Such a call would discard or commit the user's own uncommitted changes, or those of an idle agent.
+
+The command does not wake the agent. Its chat may belong to a script, where nobody would see what the agent does next.
 """
 
 import os

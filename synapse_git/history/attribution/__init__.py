@@ -15,4 +15,7 @@ Without these assumptions, a file that the user saves while the same call goes o
 agent's.
 
 Start reading at `inquiry`.
+
+A writer is never guessed from a file's content alone, since each such rule gets another case wrong. `undo` leaves what
+may be the user's, and `adopt` corrects a writer.
 """

@@ -4,6 +4,9 @@ If a branch and main each add a line at the top of CHANGELOG.md, Git reports a c
 changelogs in which both sides have only added entries, and `merging` makes Git merge those with our merge driver.
 
 Importing this module loads pygit2.
+
+The driver is not installed in the repository. The user's own Git would then merge differently, and would fail without
+our program. An entry that a clean merge moves under a new release goes unnoticed, as it does with plain Git.
 """
 
 import os

@@ -1,6 +1,9 @@
 """Measure what a large team costs its owner and one real member. The other members are simulated.
 
 Each member has three branches of eight changed files, and one claim. All connections are on the loopback interface.
+
+The default is the largest team that we support. With 500 members, the owner's restart delays requests beyond the 1.5 s
+after which the owner counts as away.
 """
 
 import argparse

@@ -2,6 +2,9 @@
 
 No history may violate an invariant of the real protocol (see `World`). Each subclass in `BROKEN` removes one safeguard,
 and some history must expose that. This shows that the simulation can find such bugs.
+
+With ``SYNAPSE_FAULTS=long``, each of the two simulations plays 250,000 histories. That takes about 17 minutes of
+processor time each, and prints nothing meanwhile.
 """
 
 from typing import Any

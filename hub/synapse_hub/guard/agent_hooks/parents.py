@@ -9,6 +9,9 @@ Two kinds of session have a parent:
   the run, and the run has generated its holder's name, then ``session.holder == session.run_name``.
 
 A "turn" is an agent's work on one prompt. With ``joins_turn``, a session's changes count as part of its parent's turn.
+
+An agent that was started in the background may not edit its starter's lines. An agent can also open the user's editor,
+and the user's own chat in that editor would look like such a background agent.
 """
 
 import logging

@@ -6,6 +6,8 @@ the agent is told to repeat them. Start at `TypedYes.follow`.
 
 A call "is an offer" if it was refused once, and the agent has not repeated it to ask for approval. A call's "stakes"
 are the items for which it needs approval.
+
+A typed ``allow`` does not expire, because it covers only what the user was shown.
 """
 
 import re

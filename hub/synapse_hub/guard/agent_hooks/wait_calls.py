@@ -8,6 +8,10 @@ Codex does not wake up when a background command ends. So for Codex the hub bloc
 through `queued_wait`, which then sends the agent a message.
 
 The number of waits for each prompt of the user is limited, so that two agents cannot keep waking each other all night.
+
+A release wakes only an agent that has asked to wait. Any other agent may have stopped to ask the user something, and
+would take our "go on" for the answer. An unattended agent, such as ``claude -p``, is not kept waiting in its stop hook,
+because the script that started it would hang.
 """
 
 import os

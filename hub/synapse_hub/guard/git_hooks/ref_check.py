@@ -1,4 +1,9 @@
-"""Check an update of refs, such as a fast-forward or a forced move of a branch."""
+"""Check an update of refs, such as a fast-forward or a forced move of a branch.
+
+Git's ``reference-transaction`` hook does not judge every update by default. That hook slows every fetch, and Git asks
+it too late for some commands: a refused ``reset --hard`` has already destroyed the edits, and a refused ``branch -M``
+deletes the branch.
+"""
 
 import os
 

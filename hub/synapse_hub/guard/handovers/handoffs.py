@@ -5,6 +5,8 @@ The edit history records who wrote each uncommitted line. If Ana (the "giver") h
 changes. Start at `Handoffs.follow`.
 
 A task is a claim on files. An "automatic" claim is one that an agent got by editing a file.
+
+A message such as "go ahead" passes no lines, since we would have to guess what it means.
 """
 
 import logging

@@ -2,6 +2,8 @@
 
 The guard must predict what the earlier steps of a command line do to the refs. Really running those steps is the oracle
 for that prediction.
+
+``TEST_JOINED_SEEDS=30`` runs more cases.
 """
 
 import os
