@@ -1,24 +1,13 @@
-"""Find the version that one file had before a writer's changes, if an undo of that writer could simply restore it.
+"""Find the version that a file had before one writer's changes, so that an undo can restore it.
 
-A "writer" is an agent or the user. In the examples, Ben is being undone. Say Ana adds `check()` to a.py, and Ben then
-overwrites the file. Taking out Ben's lines would not bring `check()` back, but restoring the version before his write
-does. That version is a "candidate", because `writer_versions` still has to check it against the other files.
+A "writer" is an agent or the user. In the examples, Ben is the writer being undone, and Ana is another.
 
-If a file has no candidate, `writer_parts` undoes it by its present owners. Ben's lines are then taken out. A file that
-is Ben's alone goes back to HEAD's version, and a binary file that others have changed too is left as it is.
+The usual way to undo Ben is to take his lines out of the present file. But say Ana adds `check()` to a.py, and Ben then
+overwrites the file. Taking out Ben's lines would not bring `check()` back. Restoring the version before his write does.
 
-Start at `EarlierCandidates.before_last_writes`. It works on three kinds of values:
-
-- An `Entry` is the history's record of one change. Its ``before`` is the version that it replaced, or None if that was
-  HEAD's version. Its ``owners`` are the writers who had uncommitted changes in that version.
-- A `FileWork` is a file that differs from HEAD now, and None stands for a file that does not. Its ``owned`` says who
-  added or removed each line (the "line owners"). It has three sets of writers:
-
-  - ``owned.whole`` own the changes that are not in lines, such as a new mode or a binary content;
-  - ``owned.owners`` are those, and the owners of all lines;
-  - ``owned.writers`` are those, and whoever has only touched up others' lines, as by a rename.
-
-- ``strip`` takes Ben out of a set of writers. So ``strip(writers)`` are the others, and is empty if there is only Ben.
+This module finds that version in the edit history, which has an `Entry` for each change of a file. The version is only
+a "candidate", because `writer_versions` still checks it against the other files. A file without a candidate is undone
+in the usual way, by `writer_parts`. Start at `EarlierCandidates.before_last_writes`.
 """
 
 from collections import Counter
@@ -29,15 +18,14 @@ from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions, VersionRef
 from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work
 from synapse_git.changes.uncommitted.separation import OwnerFilter
-from synapse_git.changes.undo.follow import last_writes
+from synapse_git.changes.undo.follow import adoptions, last_writes
+from synapse_git.changes.undo.follow.code_lines import code_of, others_code, undone_by_lines
 from synapse_git.changes.undo.follow.last_writes import LastWrites
 from synapse_git.changes.undo.model import hunks, steps
 from synapse_git.changes.undo.model.parts import EarlierVersion
 from synapse_git.changes.undo.model.steps import TimeSpan
-from synapse_git.history.lines import line_matching, line_owners
-from synapse_git.history.lines.line_matching import count_code
-from synapse_git.history.lines.line_owners import Line
-from synapse_git.history.lines.writers import NOBODY, Writers, names
+from synapse_git.history.lines import line_owners
+from synapse_git.history.lines.writers import NOBODY, Writers
 from synapse_git.history.storage.file_owners import Owned
 from synapse_git.history.storage.records import Entry
 from synapse_git.repo import refs
@@ -45,10 +33,10 @@ from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 
 class EarlierCandidate(NamedTuple):
-    """An earlier version that a file might go back to. Its lines are given as by `code_of`.
+    """An earlier version that a file might go back to.
 
     Say Ana has added `check()` to a.py, and Ben has moved that line to b.py. The line is in ``moved_out`` of a.py, and
-    in ``moved_in`` of b.py.
+    in ``moved_in`` of b.py. All lines here are without their layout.
 
     Attributes:
         owners: who had uncommitted changes in that version.
@@ -67,197 +55,220 @@ class EarlierCandidate(NamedTuple):
 class EarlierCandidates:
     """Finds the candidates for the undo of one writer. Methods may raise `CheckoutError`.
 
+    Args:
+        others_among: gets a set of writers, and returns it without the writer being undone.
+        files: all files with uncommitted changes, by path. A file's ``owned`` says who made which of those changes.
+
     Attributes:
-        files: all files with uncommitted changes, by path.
-        present_owners: everybody who has an uncommitted change in one of them.
+        present_owners: everybody who has an uncommitted change in one of the files.
     """
 
-    def __init__(self, work: Work, versions: FileVersions, strip: OwnerFilter, files: Mapping[str, FileWork]) -> None:
+    def __init__(
+        self, work: Work, versions: FileVersions, others_among: OwnerFilter, files: Mapping[str, FileWork]
+    ) -> None:
         self._work = work
         self._versions = versions
-        self._strip = strip
+        self._others_among = others_among
         self._head = refs.head(work.tree.git_dir)
         self.files = files
         self.present_owners = NOBODY.union(*(file.state.ownership.owners for file in files.values()))
 
     def before_last_writes(self, path: str, *, is_old_name: bool) -> EarlierCandidate | None:
-        """Return the version before Ben's latest consecutive changes, or None if it cannot be used.
+        """Return the version before the writer's latest consecutive changes, or None if it cannot be used.
 
-        ``is_old_name`` is true if Ben has renamed the file away from ``path``.
+        ``is_old_name`` is true if the writer has renamed the file away from ``path``.
         """
         file = self.files.get(path)
-        # After edits by Ben, Ana and Ben, `last.entries` has only Ben's second edit, and `last.are_all` is false. The
-        # version before that edit still has his first one.
-        last = last_writes.find(self._work, path, file, self._strip)
-        if last is None:
+        writes = last_writes.find(self._work, path, file, self._others_among)
+        if writes is None:  # somebody else wrote the file last
+            return None
+        if file is not None and self._is_undone_as_whole(file, is_old_name=is_old_name):
+            return self._for_whole_file(file, writes)
+        # After edits by Ben, Ana and Ben, the version before Ben's last edit still has his first one.
+        if not writes.are_all:
             return None
         if file is None:
-            # The file equals HEAD's version, as after Ben's `git restore a.py`. If that destroyed others' changes (the
-            # entry has `victims`), it is up to `synapse-git recover` to bring them back.
-            is_loss = any(entry.victims for entry in last.entries)
-            return self.before(path, last.entries) if last.are_all and not is_loss else None
-        # A binary, filtered or deleted file has no `divisible_lines`, and goes to `_before_indivisible`. A deleted file
-        # (mode 0) stays here if Ben has only renamed it, or if the deletion is his alone.
-        is_plain_deletion = not file.mode and (is_old_name or not self._strip(file.owned.writers))
-        if file.divisible_lines is None and not is_plain_deletion:
-            return self._before_indivisible(file, last)
-        for _, touch_up in line_owners.touch_ups(file.owned.lines or ()):
-            if touch_up.committed and not self._strip(touch_up.by):
-                # Ben renamed `load` to `read`, also in Ana's uncommitted line (a "touch-up"), and his rename has been
-                # committed since. The earlier version would call `load` again.
-                return None
-        candidate = self.before(path, last.entries) if last.are_all else None
-        if candidate and _was_adopted(file, last.entries[0], candidate, self._strip):
-            return None
-        return candidate
+            return self._for_file_equal_to_head(path, writes.entries)
+        return self._for_text_file(file, path, writes.entries)
 
     def before(self, path: str, entries: Sequence[Entry]) -> EarlierCandidate | None:
-        """Return the version before Ben's ``entries`` as a candidate, or None if the history has not kept it."""
-        first, file, in_head = entries[0], self.files.get(path), self.in_head(path)
-        # If the history tracks a file that is not among the changed files, Git ignores it or hides its changes.
-        is_ignored_or_hidden = file is None and self._work.store.file(self._work.worktree, path)
-        is_submodule = any(version and version.mode == GITLINK for version in (in_head, file))
-        if is_ignored_or_hidden or is_submodule:
+        """Return the version before the writer's ``entries``, or None if the history has not kept it."""
+        if self._is_submodule(path) or self._is_ignored_or_hidden(path):
             return None
-        # An `EarlierVersion` without content stands for HEAD's version.
-        as_in_head = EarlierVersion(None, TimeSpan.before(first), raw=False)
-        if first.before is None and not (file and self._strip(file.owned.writers)):
-            # Ben started from HEAD's version, and the file has nobody else's lines. So no lines need to be compared.
-            return EarlierCandidate(as_in_head)
-        head = self._versions.load(VersionRef.of_git(path, in_head)) or MISSING
-        version = steps.load(self._work, first.before) if first.before else head
-        if version is None:
+        file = self.files.get(path)
+        first = entries[0]
+        if _started_from_head(first) and not self._other_writers(file):
+            # No other writer is involved, so there are no moved lines to look for.
+            return EarlierCandidate(_heads_version(first))
+
+        head = self._versions.load(VersionRef.of_git(path, self.in_head(path))) or MISSING
+        restored = steps.load(self._work, first.before) if first.before else head
+        if restored is None:
             return None
-        # There are two ways to undo Ben: restore `version`, or take his lines out of the present file (`by_lines`).
-        by_lines = undone_by_lines(file, self._strip) or head
-        earlier = self._with_line_owners(file, first, version, by_lines) if first.before else as_in_head
-        # Others' lines that are in only one of the two results may have moved between files.
-        code, code_by_lines = code_of(version.content), code_of(by_lines.content)
-        moved_in = (code_by_lines - code).keys() & others_code(file, self._strip)
-        moved_out = code - code_by_lines - code_of(head.content)
-        # Lines that others had added, that Ben overwrote, and that survive nowhere (`entry.lost`), have not moved.
-        for entry in entries:
-            for hunk in entry.lost:
-                moved_out -= Counter(hunk.added)
-        return EarlierCandidate(earlier, first.owners, frozenset(code), frozenset(moved_in), frozenset(moved_out))
+        without_writers_lines = undone_by_lines(file, self._others_among) or head
+        if _started_from_head(first):
+            earlier = _heads_version(first)
+        else:
+            earlier = self._with_line_owners(file, first, restored, without_writers_lines)
 
-    def _before_indivisible(self, file: FileWork, last: LastWrites) -> EarlierCandidate | None:
-        """Return the version before ``last``, for a file that cannot be undone line by line.
-
-        Say Ana replaces logo.png, and Ben then overwrites it. The undo restores Ana's picture, and not HEAD's. The
-        version may have older changes by Ben. It is accepted because such a file cannot be undone any other way.
-        """
-        first, others = last.entries[0], self._strip(file.owned.writers)
-        if others == file.owned.writers:
-            # Ben has nothing to undo in the file.
-            return None
-        if first.before is None:
-            # Ben started from HEAD's picture. Going back to it is right only if all of the file's changes are his.
-            return self.before(file.path, last.entries) if last.are_all and not others else None
-        # An entry's `victims` lost uncommitted changes through it. In the example, that is Ana.
-        has_overwritten = bool(others) or any(entry.victims for entry in last.entries)
-        brings_back_others = has_overwritten and self._strip(first.owners)
-        if not brings_back_others and not file.is_filtered:
-            # Nobody else's changes need to come back, so the file needs no candidate. A notebook whose outputs a Git
-            # filter strips needs one even then: HEAD's version lacks the outputs, and only the history's copy has them.
-            return None
-        target = steps.load(self._work, first.before)
-        if target is None:
-            return None
-        # After the undo, `diff` must show the restored picture as Ana's, so `owned` names its owners. If the version is
-        # text, the entry may have recorded who owned each line.
-        has_lines = not file.is_filtered and bool(target.content) and steps.is_text(target)
-        owned = self._recorded_owners(file, first) if has_lines else None
-        # Failing those, the history can infer the lines of a single owner. Otherwise the owners get the whole file.
-        can_be_inferred = has_lines and len(first.owners) == 1
-        if not owned and not can_be_inferred:
-            owned = Owned(lines=None, whole=first.owners)
-        earlier = EarlierVersion(target, TimeSpan.before(first), owned=owned)
-        return EarlierCandidate(earlier, first.owners, frozenset(code_of(target.content)))
-
-    def _with_line_owners(self, file: FileWork | None, first: Entry, version: Blob, by_lines: Blob) -> EarlierVersion:
-        """Return ``version``, which the entry ``first`` replaced, with its line owners if they are known.
-
-        ``by_lines`` is the file as `undone_by_lines` gives it.
-        """
-        owned = self._recorded_owners(file, first)
-        as_in_git = Blob(version.mode, last_writes.in_gits_form(version.content or b"", file))
-        if file and file.divisible_lines and not file.origin and as_in_git == by_lines:
-            # Both ways to undo Ben give the same file, and it was not renamed (`origin`). Return it in the form that
-            # Git stores (`raw=False`), as the line owners have it, so that an undo of single hunks can use them too.
-            rest = hunks.remainder(file.divisible_lines, self._strip)
-            owned = owned or Owned(rest.lines, self._strip(file.owned.whole))
-            return EarlierVersion(as_in_git, TimeSpan.before(first), raw=False, owned=owned)
-        return EarlierVersion(version, TimeSpan.before(first), owned=owned)
-
-    def _recorded_owners(self, file: FileWork | None, first: Entry) -> Owned | None:
-        """Return the line owners of the version that the entry ``first`` replaced, if they are known and current."""
-        # If Ana had lines then, and has no changes anywhere now, her lines may have been given to somebody else.
-        # Storing the entry's owners after the undo would give those lines back to her.
-        return last_writes.owners_before(self._work, first, file) if first.owners <= self.present_owners else None
+        # Compare the two ways to undo the writer. Others' lines that only one way leaves may have moved between files.
+        restored_code = code_of(restored.content)
+        remaining_code = code_of(without_writers_lines.content)
+        only_remaining = remaining_code - restored_code
+        only_restored = restored_code - remaining_code
+        moved_in = only_remaining.keys() & others_code(file, self._others_among)
+        moved_out = only_restored - code_of(head.content) - _overwritten_lines(entries)
+        return EarlierCandidate(
+            earlier, first.owners, frozenset(restored_code), frozenset(moved_in), frozenset(moved_out)
+        )
 
     def in_head(self, path: str) -> TreeEntry | None:
         return index.file_at(self._work.tree, self._head, path)
 
+    # ---- the three kinds of files ----
 
-def _was_adopted(file: FileWork, first: Entry, candidate: EarlierCandidate, strip: OwnerFilter) -> bool:
-    """Return true if changes have passed to another owner since Ben's entry ``first``, as by `synapse-git adopt`.
+    def _for_file_equal_to_head(self, path: str, entries: Sequence[Entry]) -> EarlierCandidate | None:
+        """Return the candidate for a file that has no uncommitted changes, as after Ben's `git restore a.py`."""
+        if _has_destroyed_others_work(entries):
+            return None  # bringing that work back is the job of `synapse-git recover`
+        return self.before(path, entries)
 
-    The entries do not record an adoption, so three signs of one are checked. If one shows, the line owners are right,
-    and the earlier version must not be used. The file is then undone by its present owners.
-    """
-    # Compare names, since one agent's `Writer` values differ in details, such as how the change was attributed.
-    owners_then = set(names(first.owners))
-    has_new_owner = not owners_then.issuperset(names(strip(file.owned.owners)))
-    # Ana has changes in the file now, had none before `first`, and has not written it since. So she has adopted them,
-    # unless Ben brought her lines in: by a move (`moved_in`), or by renaming her file (`origin` is the old file).
-    if has_new_owner and not candidate.moved_in and not file.origin:
-        return True
-    # The other two signs are lines that the earlier version has, and that taking out Ben's lines would not leave.
-    if not candidate.code:
+    def _for_text_file(self, file: FileWork, path: str, entries: Sequence[Entry]) -> EarlierCandidate | None:
+        """Return the candidate for a text file, or for a file that the writer has simply deleted or renamed."""
+        # Ben renamed `load` to `read`, also within Ana's uncommitted line, and his rename has been committed since. In
+        # the earlier version, her line would call `load` again.
+        if self._has_committed_refactoring(file):
+            return None
+        candidate = self.before(path, entries)
+        if candidate is None:
+            return None
+        # If changes have passed to another owner, the earlier version is no longer the file without Ben's changes.
+        was_adopted = adoptions.has_happened(
+            file, entries[0], candidate.code, self._others_among, has_moved_lines_in=bool(candidate.moved_in)
+        )
+        return None if was_adopted else candidate
+
+    def _for_whole_file(self, file: FileWork, writes: LastWrites) -> EarlierCandidate | None:
+        """Return the candidate for a file that cannot be undone line by line.
+
+        Say Ana replaces logo.png, and Ben then overwrites it. The undo restores Ana's picture, and not HEAD's. That
+        version is accepted even if it has older changes by Ben, because such a file cannot be undone any other way.
+        """
+        first = writes.entries[0]
+        other_writers = self._other_writers(file)
+        has_nothing_to_undo = other_writers == file.owned.writers
+        if has_nothing_to_undo:
+            return None
+        if first.before is None:
+            # Ben started from HEAD's picture. Going back to it is right only if all of the file's changes are his.
+            has_made_all_changes = writes.are_all and not other_writers
+            return self.before(file.path, writes.entries) if has_made_all_changes else None
+
+        others_had_changes = bool(self._others_among(first.owners))
+        has_overwritten = bool(other_writers) or _has_destroyed_others_work(writes.entries)
+        restores_others_work = others_had_changes and has_overwritten
+        # Without such work, going back to HEAD's version is enough. The exception is a file with a Git filter, such as
+        # a notebook whose outputs are stripped: only the history's copy has the outputs.
+        if not restores_others_work and not file.is_filtered:
+            return None
+        restored = steps.load(self._work, first.before)
+        if restored is None:
+            return None
+        owners = self._owners_of_whole_version(file, first, restored)
+        earlier = EarlierVersion(restored, TimeSpan.before(first), owned=owners)
+        return EarlierCandidate(earlier, first.owners, frozenset(code_of(restored.content)))
+
+    # ---- who owns the changes in the restored version, so that `diff` still shows Ana's changes as hers ----
+
+    def _with_line_owners(
+        self, file: FileWork | None, first: Entry, restored: Blob, without_writers_lines: Blob
+    ) -> EarlierVersion:
+        """Return ``restored``, the version before the entry ``first``, with the owners of its lines if known."""
+        owners = self._recorded_owners(file, first)
+        span = TimeSpan.before(first)
+        as_on_disk = EarlierVersion(restored, span, owned=owners)
+        if file is None or not file.divisible_lines:
+            return as_on_disk
+        was_renamed = file.origin is not None
+        # Git may store other line endings than the file has on disk.
+        as_git_stores_it = Blob(restored.mode, last_writes.in_gits_form(restored.content or b"", file))
+        if was_renamed or as_git_stores_it != without_writers_lines:
+            return as_on_disk
+
+        # Both ways to undo the writer give the same file, so the present owners of the remaining lines fit it too.
+        if owners is None:
+            remaining_lines = hunks.remainder(file.divisible_lines, self._others_among).lines
+            owners = Owned(remaining_lines, whole=self._others_among(file.owned.whole))
+        # Those lines are as Git stores them. Return the same form, so that an undo of single hunks can use them too.
+        return EarlierVersion(as_git_stores_it, span, raw=False, owned=owners)
+
+    def _owners_of_whole_version(self, file: FileWork, first: Entry, restored: Blob) -> Owned | None:
+        """Return the owners of ``restored``, the version before ``first``, or None if the history can infer them."""
+        is_plain_text = not file.is_filtered and bool(restored.content) and steps.is_text(restored)
+        if is_plain_text:
+            if recorded := self._recorded_owners(file, first):
+                return recorded
+            if len(first.owners) == 1:
+                return None
+        # The owners share the file as a whole.
+        return Owned(lines=None, whole=first.owners)
+
+    def _recorded_owners(self, file: FileWork | None, first: Entry) -> Owned | None:
+        """Return who owned each line before the entry ``first``, or None if that is unknown or out of date."""
+        # If Ana had lines then, and has no changes anywhere now, her lines may have been given to somebody else.
+        # Restoring the recorded owners would give those lines back to her.
+        if not first.owners <= self.present_owners:
+            return None
+        return last_writes.owners_before(self._work, first, file)
+
+    # ---- single facts about a file ----
+
+    def _other_writers(self, file: FileWork | None) -> Writers:
+        """Return everybody else who has uncommitted changes in the file."""
+        return self._others_among(file.owned.writers) if file else NOBODY
+
+    def _is_undone_as_whole(self, file: FileWork, *, is_old_name: bool) -> bool:
+        """Return true for a binary file, a file with a Git filter, and a deleted file that others have changed too."""
+        is_deleted = not file.mode
+        # The old name of a renamed file is deleted too, but the file's lines live on under the new name.
+        if is_deleted and (is_old_name or not self._other_writers(file)):
+            return False
+        return file.divisible_lines is None
+
+    def _has_committed_refactoring(self, file: FileWork) -> bool:
+        """Return true if the writer has renamed or reformatted something in another's line, and that is committed."""
+        # The history calls such a small change a "touch-up". The line keeps its owner.
+        for _line, touch_up in line_owners.touch_ups(file.owned.lines or ()):
+            if touch_up.committed and not self._others_among(touch_up.by):
+                return True
         return False
-    only_in_earlier = candidate.code - code_of((undone_by_lines(file, strip) or MISSING).content).keys()
-    lines = file.owned.lines or ()
-    # Ben deleted HEAD's `import re`, and Ana has adopted that deletion. The earlier version would bring the line back,
-    # and so undo a change that is now Ana's.
-    if only_in_earlier & _removed_by_others_since(first, lines, strip):
-        return True
-    # Ana added `check()` before `first`, and Ben has adopted her changes. The line is now his and must go, but the
-    # earlier version has it.
-    has_lost_owner = not owners_then.issubset(names(file.owned.owners))
-    own = count_code(line.text for line in lines if line.added_by and not line.removed_by and not strip(line.added_by))
-    return has_lost_owner and bool(only_in_earlier & own.keys())
+
+    def _is_submodule(self, path: str) -> bool:
+        versions = (self.in_head(path), self.files.get(path))
+        return any(version.mode == GITLINK for version in versions if version)
+
+    def _is_ignored_or_hidden(self, path: str) -> bool:
+        """Return true if the history sees changes that Git does not list, as in an ignored or skip-worktree file."""
+        return path not in self.files and self._work.store.file(self._work.worktree, path) is not None
 
 
-def _removed_by_others_since(first: Entry, lines: Sequence[Line], strip: OwnerFilter) -> set[bytes]:
-    """Return the lines of HEAD whose removal is somebody else's now, and that the file still had before ``first``."""
-    removed = count_code(line.text for line in lines if strip(line.removed_by) and not line.added_by)
-    # The entry stores its line owners as runs of lines. Only a run of removed lines has `texts`.
-    for run in (first.ownership and first.ownership.runs) or ():
-        if not run.added_by:
-            removed -= count_code(run.texts)
-    return set(removed)
+def _started_from_head(entry: Entry) -> bool:
+    return entry.before is None
 
 
-def undone_by_lines(file: FileWork | None, strip: OwnerFilter) -> Blob | None:
-    """Return the file with Ben's changes taken out line by line, or None if that is not possible."""
-    if file is None or file.divisible_lines is None:
-        return None
-    return Blob(file.mode, hunks.remainder(file.divisible_lines, strip).content)
+def _heads_version(first: Entry) -> EarlierVersion:
+    """Return the value that stands for HEAD's version, which the file had before the entry ``first``."""
+    return EarlierVersion(target=None, span=TimeSpan.before(first), raw=False)
 
 
-def others_code(file: FileWork | None, strip: OwnerFilter) -> set[bytes]:
-    """Return the lines that others have added, as they would be after the undo, and in the form of `code_of`."""
-    if file is None or not file.owned.lines:
-        return set()
-    rest = hunks.remainder(file.owned.lines, strip)
-    return set(count_code(line.text for line in rest.lines if line.added_by and not line.removed_by))
+def _has_destroyed_others_work(entries: Sequence[Entry]) -> bool:
+    return any(entry.victims for entry in entries)
 
 
-def code_of(content: bytes | None) -> Counter[bytes]:
-    r"""Count the lines that have a letter or digit, ignoring their layout.
-
-    >>> code_of(b"x = 1\n\n    x=1\n}\n")
-    Counter({b'x=1': 2})
-    """
-    return count_code(line_matching.split(content or b""))
+def _overwritten_lines(entries: Sequence[Entry]) -> Counter[bytes]:
+    """Count the uncommitted lines that ``entries`` have removed, and that survive in no other file."""
+    overwritten = Counter[bytes]()
+    for entry in entries:
+        for lost_change in entry.lost:
+            overwritten.update(lost_change.added)
+    return overwritten

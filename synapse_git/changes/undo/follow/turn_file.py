@@ -189,7 +189,7 @@ class TurnFile:
             return part
         outdated = None if self._keeps_committed else replayed_lines.outdated_version(timeline, self._turns)
         part = replace(part, is_creation_undone=self._is_creation_undone(others), outdated=outdated)
-        return replayed_lines.added_to(part, self._turns, lines, timeline.writes)
+        return replayed_lines.fill_in(part, self._turns, lines, timeline.writes)
 
     # ---- single facts about the file ----
 

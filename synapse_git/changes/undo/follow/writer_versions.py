@@ -21,13 +21,8 @@ from synapse_git.changes.undo.choose import trails
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.trails import Trail
 from synapse_git.changes.undo.follow import last_writes
-from synapse_git.changes.undo.follow.earlier_candidates import (
-    EarlierCandidate,
-    EarlierCandidates,
-    code_of,
-    others_code,
-    undone_by_lines,
-)
+from synapse_git.changes.undo.follow.code_lines import code_of, others_code, undone_by_lines
+from synapse_git.changes.undo.follow.earlier_candidates import EarlierCandidate, EarlierCandidates
 from synapse_git.changes.undo.model import steps
 from synapse_git.changes.undo.model.parts import EarlierVersion
 from synapse_git.history.lines import line_matching

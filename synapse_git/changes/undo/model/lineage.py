@@ -7,7 +7,7 @@ A `FileStep` is one change, with the file's versions ``before`` and ``after`` it
 edit history has for the change, or None if the history did not record the change.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.changes.turns.file_versions import FileStep
@@ -27,6 +27,11 @@ class Rename(NamedTuple):
     new: str
     stored: Stored | None
     stays_in_head: bool = False
+
+    @property
+    def call_id(self) -> str:
+        """The id of the tool call that made the rename, or ''. An undo has "undo-ID", and its redo has "redo-ID"."""
+        return self.stored.entry.call if self.stored else ""
 
 
 class Lineage(NamedTuple):
@@ -53,32 +58,39 @@ class Lineage(NamedTuple):
 
     @property
     def path_in_head(self) -> str:
-        """The file's name after the last rename that `stays_in_head`, or else its first name."""
+        """The file's name after the last committed rename that the undo leaves alone, or else its first name."""
         committed = [rename.new for rename in self.renames if rename.stays_in_head]
         return committed[-1] if committed else self.paths[0]
 
     @property
     def lasting_renames(self) -> list[Rename]:
-        """The renames that lead from `path_in_head` to the last name. A rename and its reversal are both left out.
+        """The renames that lead from `path_in_head` to the last name. A rename and its reversal cancel out.
 
         >>> renames = [Rename("a.py", "b.py", None), Rename("b.py", "c.py", None), Rename("c.py", "b.py", None)]
         >>> [(rename.old, rename.new) for rename in Lineage([], renames).lasting_renames]
         [('a.py', 'b.py')]
         """
         lasting: list[Rename] = []
-        reversed_by_call: dict[str, Rename] = {}
+        # The renames that were cancelled, by the id of the call that reversed each.
+        cancelled: dict[str, Rename] = {}
         for rename in self.renames:
-            # `call` is the id of the tool call. For an undo it is "undo-ID", and for the redo of that undo it is
-            # "redo-ID".
-            call = rename.stored.entry.call if rename.stored else ""
+            reverses_previous = bool(lasting) and rename.new == lasting[-1].old
             if rename.stays_in_head:
+                # This rename leads to the name in HEAD, so the list starts after it.
                 lasting.clear()
-            elif lasting and lasting[-1].old == rename.new:
-                reversed_by_call[call] = lasting.pop()
-            elif call.startswith(REDO_CALL):
-                # An agent ran `mv a.py b.py`, the user undid that, and this is the user's redo. The rename must still
-                # count as the agent's, so take the original rename in place of the redo.
-                lasting.append(reversed_by_call.get(UNDO_CALL + call.removeprefix(REDO_CALL), rename))
+            elif reverses_previous:
+                cancelled[rename.call_id] = lasting.pop()
             else:
-                lasting.append(rename)
+                lasting.append(_original_if_redone(rename, cancelled))
         return lasting
+
+
+def _original_if_redone(rename: Rename, cancelled: Mapping[str, Rename]) -> Rename:
+    """Return the rename that ``rename`` repeats, if it was made by a redo. Otherwise return ``rename`` itself.
+
+    Say an agent ran `mv a.py b.py`, and the user undid and then redid that. The rename must still count as the agent's.
+    """
+    if not rename.call_id.startswith(REDO_CALL):
+        return rename
+    undo_call_id = UNDO_CALL + rename.call_id.removeprefix(REDO_CALL)
+    return cancelled.get(undo_call_id, rename)
