@@ -17,48 +17,67 @@ class CommitGraph:
     """
 
     def __init__(self, repository: git.Repository, heads: Iterable[str]) -> None:
-        wanted = {*heads} - {""}
-        present = commit_lists.ids(repository, *wanted, ancestors=False, missing="skip") if wanted else []
-        # Each head gets one bit, so that an integer can stand for a set of heads.
-        self._bits = {head: 1 << index for index, head in enumerate(present)}
-        self._parents: dict[str, list[str]] = {}
-        if present:
-            floor = ancestry.common_to_all(repository, present)
-            # `^FLOOR^@` excludes the floor's parents and their ancestors, but keeps the floor itself.
-            below_floor = [f"^{floor}^@"] if floor else []
-            self._parents = commit_lists.parents(repository, *present, *below_floor, order="topological")
-        # For each commit, the bits of the heads that contain it. Children come first, so one pass is enough.
-        self._within = defaultdict(int, self._bits)
-        # For each set of heads, the first commit in that order that exactly those heads contain.
-        self._newest_by_heads: dict[int, str] = {}
+        ids = set(heads) - {""}
+        present = commit_lists.ids(repository, *ids, ancestors=False, missing="skip") if ids else []
+        self._parents = _parents_down_to_floor(repository, present)
+        # Each head gets one bit, so that an integer, a "mask", can stand for a set of heads.
+        self._bit_of_head = {head: 1 << index for index, head in enumerate(present)}
+        # For each commit, the mask of the heads that contain it.
+        self._containing_heads = defaultdict(int, self._bit_of_head)
+        # For each mask, the newest commit that exactly those heads contain.
+        self._newest_by_mask: dict[int, str] = {}
+        # Children come before their parents, so one pass is enough.
         for commit, parents in self._parents.items():
-            self._newest_by_heads.setdefault(self._within[commit], commit)
+            mask = self._containing_heads[commit]
+            self._newest_by_mask.setdefault(mask, commit)
             for parent in parents:
-                self._within[parent] |= self._within[commit]
+                self._containing_heads[parent] |= mask
 
     def contains(self, head: str, commit: str) -> bool:
         """Return true if ``commit`` is ``head`` or an ancestor of it. ``head`` must be one of the heads.
 
         The answer may be a wrong "no" for a ``commit`` below the floor. To rule that out, make ``commit`` a head too.
         """
-        return bool(self._within[commit] & self._bits.get(head, 0))
+        return bool(self._containing_heads[commit] & self._bit_of_head.get(head, 0))
 
     def merge_base(self, *heads: str) -> str:
         """Return a best common ancestor of some of the graph's heads, or '' if there is none or one is missing."""
-        if not all(head in self._bits for head in heads):
+        if not all(head in self._bit_of_head for head in heads):
             return ""
         wanted = self._mask(heads)
-        return next((commit for within, commit in self._newest_by_heads.items() if within & wanted == wanted), "")
+        for mask, commit in self._newest_by_mask.items():
+            if _includes(mask, wanted):
+                return commit
+        return ""
 
     def first_parents(self, head: str, until: Collection[str]) -> Iterator[tuple[str, str]]:
         """Yield ``(first parent, commit)`` from ``head`` backwards.
 
         Stop before the first commit that all heads in ``until`` contain. The repository must have those heads.
         """
-        commit, wanted = head, self._mask(until)
-        while self._within[commit] & wanted != wanted and (parents := self._parents.get(commit)):
+        wanted = self._mask(until)
+        commit = head
+        while not _includes(self._containing_heads[commit], wanted):
+            parents = self._parents.get(commit)
+            if not parents:
+                return
             yield parents[0], commit
             commit = parents[0]
 
     def _mask(self, heads: Collection[str]) -> int:
-        return sum(self._bits[head] for head in set(heads))
+        return sum(self._bit_of_head[head] for head in set(heads))
+
+
+def _parents_down_to_floor(repository: git.Repository, heads: list[str]) -> dict[str, list[str]]:
+    """Return the parents of each commit from ``heads`` down to their common ancestor, with children first."""
+    if not heads:
+        return {}
+    floor = ancestry.common_to_all(repository, heads)
+    # `^FLOOR^@` excludes the floor's parents and their ancestors, but keeps the floor itself.
+    below_floor = [f"^{floor}^@"] if floor else []
+    return commit_lists.parents(repository, *heads, *below_floor, order="topological")
+
+
+def _includes(mask: int, wanted: int) -> bool:
+    """Return true if ``mask`` has all heads of ``wanted``."""
+    return (mask & wanted) == wanted

@@ -24,25 +24,29 @@ def folder(branch: RemoteBranch) -> str:
     return f"{REFS}/{branch.short}"
 
 
-def current_ref(lines: Mainlines, branch: RemoteBranch) -> str:
+def current_ref(mainlines: Mainlines, branch: RemoteBranch) -> str:
     """Return the ref that a prefetch of ``branch`` must write if it starts now."""
-    tracking = lines.refs.get(branch.ref)
-    fetched_at = {files.written_at(f"{git_dir}/FETCH_HEAD") for git_dir in checkout.all_git_dirs(lines.common_dir)}
-    last_fetch = f"{tracking.commit if tracking else ''} {max(fetched_at)}"
-    return f"{folder(branch)}/{digests.of('sha256', last_fetch.encode()).hex()[:12]}"
+    tracking = mainlines.refs.get(branch.ref)
+    fetched_commit = tracking.commit if tracking else ""
+    git_dirs = checkout.all_git_dirs(mainlines.common_dir)
+    fetched_at = max(files.written_at(f"{git_dir}/FETCH_HEAD") for git_dir in git_dirs)
+    digest = digests.of("sha256", f"{fetched_commit} {fetched_at}".encode()).hex()
+    return f"{folder(branch)}/{digest[:12]}"
 
 
-def tip(lines: Mainlines, branch: RemoteBranch) -> Ref | None:
+def tip(mainlines: Mainlines, branch: RemoteBranch) -> Ref | None:
     """Return the remote-tracking ref, with the prefetched commit if a prefetch has run since the last ordinary fetch.
 
     Return None if there is neither a remote-tracking ref nor such a prefetch.
     """
-    if commit := git.commit_id(lines.common_dir, current_ref(lines, branch)):
+    if commit := git.commit_id(mainlines.common_dir, current_ref(mainlines, branch)):
         return Ref(branch.ref, commit, committed_at=0.0, leads_to="", upstream="")
-    return lines.refs.get(branch.ref)
+    return mainlines.refs.get(branch.ref)
 
 
-def newest(lines: Mainlines, ref: Ref) -> Ref:
+def newest(mainlines: Mainlines, ref: Ref) -> Ref:
     """Return the `tip` for a remote-tracking ``ref``. Return any other ref unchanged."""
-    branch = lines.remote_branch(ref.name)
-    return (branch and tip(lines, branch)) or ref
+    branch = mainlines.remote_branch(ref.name)
+    if not branch:
+        return ref
+    return tip(mainlines, branch) or ref

@@ -1,4 +1,8 @@
-"""Find the remotes of a clone that lead to its team's repository, and not to a fork or a mirror."""
+"""Find the remotes of a clone that lead to its team's repository, and not to a fork or a mirror.
+
+A team's settings list its "projects": the repositories that it shares, each with the URLs of its remotes. `Mainlines`
+knows a clone's remotes, and which of them has the main branch.
+"""
 
 import os
 from collections.abc import Sequence
@@ -10,15 +14,20 @@ from synapse_git.repo.settings import NAMESPACE, TEAM_STAY
 lazy from synapse_git.repo.mainlines import Mainlines
 
 
-def names(here: Checkout, lines: Mainlines) -> list[str]:
+def names(here: Checkout, mainlines: Mainlines) -> list[str]:
     """List the team's remotes, with the main branch's own remote first. Raises: CheckoutError."""
     # A submodule has its superproject's team, but not its remote.
-    project = None if here.prefix else here.project()
-    teams_urls = addresses(here, project.remotes if project else ())
-    usual = [lines.remote_main.remote] if lines.remote_main else []
-    matching = [name for name in (*usual, *lines.remotes) if addresses(here, here.remotes(name)) & teams_urls]
-    # A clone that joined by `synapse.namespace` knows the remote by another URL, such as an ssh alias.
-    return [*dict.fromkeys(matching)] or usual
+    is_submodule = bool(here.prefix)
+    project = None if is_submodule else here.project()
+    teams_addresses = addresses(here, project.remotes if project else ())
+    remote_of_main = [mainlines.remote_main.remote] if mainlines.remote_main else []
+    matching = []
+    for name in dict.fromkeys([*remote_of_main, *mainlines.remotes]):
+        urls = here.remotes(name)
+        if addresses(here, urls) & teams_addresses:
+            matching.append(name)
+    # None matches if the clone joined by `synapse.namespace`, and knows the remote by another URL such as an ssh alias.
+    return matching or remote_of_main
 
 
 def tell_of_changed_url(here: Checkout) -> list[str]:
@@ -26,15 +35,25 @@ def tell_of_changed_url(here: Checkout) -> list[str]:
 
     Raises: CheckoutError.
     """
-    project, url = here.project(), checkout_ids.recall_team_url(here.outer.common_dir)
-    has_changed = not here.settings.get(NAMESPACE.key) and url not in map(canonical, here.remotes())
-    if not (project and has_changed and checkout_ids.remember_team_url(here.outer.common_dir, url, is_told=True)):
+    project = here.project()
+    common_dir = here.outer.common_dir
+    earlier_url = checkout_ids.recall_team_url(common_dir)
+    has_joined_by_setting = bool(here.settings.get(NAMESPACE.key))
+    if has_joined_by_setting:
         return []
-    stays = f"this clone stays in the team {project.namespace}, although its remote is no longer {texts.safe(url)}"
+    still_has_url = earlier_url in map(canonical, here.remotes())
+    if still_has_url or not project:
+        return []
+    is_first_time = checkout_ids.remember_team_url(common_dir, earlier_url, is_told=True)
+    if not is_first_time:
+        return []
+    shown_url = texts.safe(earlier_url)
+    stays = f"this clone stays in the team {project.namespace}, although its remote is no longer {shown_url}"
     return [f"{stays}. If it is another project now: git config {TEAM_STAY.key} false"]
 
 
 def addresses(here: Checkout, urls: Sequence[str]) -> set[str]:
     """Normalise URLs for comparison. A directory may be named by a relative path, or through a link."""
-    directories = filter(os.path.isdir, (os.path.join(here.root, url) for url in urls))
-    return set(map(canonical, [*urls, *map(os.path.realpath, directories)]))
+    as_paths = [os.path.join(here.root, url) for url in urls]
+    directories = [os.path.realpath(path) for path in as_paths if os.path.isdir(path)]
+    return {canonical(url) for url in (*urls, *directories)}

@@ -1,6 +1,7 @@
 """Turn the paths that somebody has named into the paths that a claim must list to protect them.
 
-The commands and the hub both use `claimable`, so a claim over HTTP protects what the command's claim does.
+A "claim" reserves paths for one holder. The commands and the hub (our background server) both use `claimable`, so a
+claim over HTTP protects the same paths as a claim on the command line.
 """
 
 import os
@@ -15,7 +16,7 @@ from synapse_git.repo.checkout import Checkout
 
 # `*` and `{a,b}` count as wildcards even if nothing matches. Brackets do not, because they are common in real names,
 # such as pages/[id].tsx.
-_CERTAIN = re.compile(r"\*|\{[^{}]*,[^{}]*\}")
+_CERTAIN_WILDCARD = re.compile(r"\*|\{[^{}]*,[^{}]*\}")
 
 
 def claimable(here: Checkout, verb: str, paths: Sequence[str], directory: str) -> list[str]:
@@ -38,8 +39,9 @@ def _refuse_line_range(verb: str, given: str, directory: str) -> None:
     match = re.fullmatch(r"(.+?)([:#]L?[0-9]+(?:[-:,]L?[0-9]*)*)", given)
     if not match or os.path.lexists(os.path.join(directory, given)):
         return
-    if os.path.isfile(os.path.join(directory, match[1])):
-        raise UsageError(f"{verb} takes whole files, not lines. Repeat your command without {match[2]}")
+    file, line_range = match.groups()
+    if os.path.isfile(os.path.join(directory, file)):
+        raise UsageError(f"{verb} takes whole files, not lines. Repeat your command without {line_range}")
 
 
 def is_pattern(given: str, directory: str) -> bool:
@@ -47,10 +49,22 @@ def is_pattern(given: str, directory: str) -> bool:
 
     ``?`` and ``[...]`` count as wildcards only if the pattern matches a file or directory.
     """
-    may_have_wildcards = any(sign in given for sign in "*?[") or _CERTAIN.search(given)
-    if not may_have_wildcards or os.path.lexists(os.path.join(directory, given)):
+    has_certain_wildcard = _CERTAIN_WILDCARD.search(given) is not None
+    has_possible_wildcard = "?" in given or "[" in given
+    if not has_certain_wildcard and not has_possible_wildcard:
         return False
-    if not (_CERTAIN.search(given) or next(glob.iglob(given, root_dir=directory), None)):
+    if os.path.lexists(os.path.join(directory, given)):
         return False
-    # It may be the real name of a file that was deleted. Git exits with 128 for a path outside of the worktree.
-    return not git.output(directory, "--literal-pathspecs", "ls-files", "--", given, ok=(0, 128))
+    if not has_certain_wildcard and not _matches_anything(given, directory):
+        return False
+    # It may be the real name of a file that was deleted.
+    return not _is_tracked(given, directory)
+
+
+def _matches_anything(pattern: str, directory: str) -> bool:
+    return any(glob.iglob(pattern, root_dir=directory))
+
+
+def _is_tracked(path: str, directory: str) -> bool:
+    # Git exits with 128 for a path outside of the worktree.
+    return bool(git.output(directory, "--literal-pathspecs", "ls-files", "--", path, ok=(0, 128)))

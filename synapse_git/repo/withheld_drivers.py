@@ -22,7 +22,10 @@ def find(root: str, env: Mapping[str, str]) -> dict[str, str]:
     configured = git_confinement.configured_drivers(["-C", root], partial(git.run, env=git.scrubbed(os.environ)))
     withheld = {}
     for section, driver in configured.items():
-        if not driver.is_harmless and (driver.is_local or _is_used(root, section)):
+        if driver.is_harmless:
+            continue
+        # A driver from the user's global configuration does not concern most repositories.
+        if driver.is_local or _is_used(root, section):
             withheld[section] = "; ".join(dict.fromkeys(driver.commands.values()))
     return withheld
 
@@ -39,7 +42,8 @@ def warning(root: str, env: Mapping[str, str]) -> str:
 
 
 def _is_used(root: str, section: str) -> bool:
-    """Return true if a file's attributes name the driver. A global driver does not concern most repositories."""
-    pathspec = f":(attr:{section.replace('.', '=', 1)})"
+    """Return true if a file's attributes name the driver."""
+    attribute = section.replace(".", "=", 1)  # such as filter=crypt
+    pathspec = f":(attr:{attribute})"
     # Git fails if the driver's name is not valid in a pathspec.
     return bool(git.output(root, "ls-files", "--cached", "--others", "--exclude-standard", "--", pathspec, ok=(0, 128)))

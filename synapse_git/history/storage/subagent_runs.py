@@ -18,7 +18,8 @@ from synapse_git.history.storage import turns
 from synapse_git.history.storage.records import Entry
 from synapse_git.history.storage.store import Store, Stored
 
-# The key of a run is the subagent's name. Once the run has ended, its start is appended.
+# A run is a row of this kind in the history's table of "facts". Its key is the subagent's name while the run lasts,
+# and "NAME START" afterwards.
 _KIND = "subagent-run-1"
 
 
@@ -41,11 +42,15 @@ def begin(store: Store, subagent: str) -> None:
 
 def finish(store: Store, subagent: str) -> None:
     """End the subagent's run. The record is kept only if the run has outlasted its turn."""
-    if raw := store.fact(_KIND, subagent):
-        run, turn = store.decode(_RUN.decode, raw), turns.newest(store, subagent)
-        if turn and turn.start > run.start:
-            store.put_fact(_KIND, f"{subagent} {run.start}", msgspec.msgpack.encode(replace(run, end=time.time())))
-        store.put_fact(_KIND, subagent, None)
+    raw = store.fact(_KIND, subagent)
+    if not raw:
+        return
+    run = store.decode(_RUN.decode, raw)
+    newest_turn = turns.newest(store, subagent)
+    if newest_turn and newest_turn.start > run.start:
+        ended = replace(run, end=time.time())
+        store.put_fact(_KIND, f"{subagent} {run.start}", msgspec.msgpack.encode(ended))
+    store.put_fact(_KIND, subagent, None)  # this deletes the row
 
 
 class TurnTimes:
@@ -53,22 +58,32 @@ class TurnTimes:
 
     def __init__(self, store: Store, agent: str) -> None:
         self._entries_between = partial(store.entries_naming, agent)
-        recorded = store.facts_with_prefix(_KIND, session_of(agent) + SUBAGENT)
+        # The name of a subagent begins with the name of the session that started it, and a separator.
+        name_prefix = session_of(agent) + SUBAGENT
+        recorded = store.facts_with_prefix(_KIND, name_prefix)
         self._runs = [store.decode(_RUN.decode, raw) for raw in recorded]
 
     def of(self, entry: Entry) -> float:
-        """Return the start of the run if a subagent or its delegate made the change, and else the change's time."""
+        """Return the start of the run if the change is part of a subagent's run, and else the change's time."""
         for run in self._runs:
-            is_by_subagent = entry.writer.agents == (run.subagent,) or run.subagent in entry.writer.awaited_by
-            if is_by_subagent and run.start <= entry.at < run.end:
+            is_by_subagent = entry.writer.agents == (run.subagent,)
+            # The subagent may have started another agent, and waited for that one's change.
+            is_for_subagent = run.subagent in entry.writer.awaited_by
+            is_during_run = run.start <= entry.at < run.end
+            if is_during_run and (is_by_subagent or is_for_subagent):
                 return run.start
         return entry.at
 
     def has_running_subagent(self, turn: turns.Turn) -> bool:
         """Return true if the turn has started a subagent whose end has not been reported."""
-        return any(turn.start <= run.start < turn.end and run.end == math.inf for run in self._runs)
+        return any(run.end == math.inf for run in self._runs_begun(turn.start, turn.end))
 
     def entries(self, start: float, end: float) -> list[Stored]:
         """Return the changes that the agent may have made, with a turn time in this period, oldest first."""
-        last_end = max([end, *(run.end for run in self._runs if start <= run.start < end)])
-        return [stored for stored in self._entries_between(start, last_end) if start <= self.of(stored.entry) < end]
+        # A run that began in the period may have gone on writing after it.
+        run_ends = [run.end for run in self._runs_begun(start, end)]
+        possible = self._entries_between(start, max([end, *run_ends]))
+        return [stored for stored in possible if start <= self.of(stored.entry) < end]
+
+    def _runs_begun(self, start: float, end: float) -> list[_SubagentRun]:
+        return [run for run in self._runs if start <= run.start < end]

@@ -2,6 +2,7 @@
 
 import os
 from collections.abc import Collection, Iterator
+from typing import NamedTuple
 
 from synapse_git.base import path_lists, repo_paths
 from synapse_git.landing.model import branches, uncommitted_files
@@ -11,43 +12,68 @@ from synapse_git.repo import ancestry, commit_logs, git
 from synapse_git.repo.checkout import Checkout
 
 
+class _Side(NamedTuple):
+    """One of the two branches: its tip, and the files that it has added since their common base."""
+
+    commit: str
+    added: Collection[str]
+
+
 def protect(here: Checkout, branch: Branch, main: Branch, last: str) -> None:
     """Raise NotLanded if combining the branch with main would overwrite an untracked or ignored file in its worktree.
 
     The commit ``last`` and its ancestors are not rebased or merged again. Raises: CheckoutError.
     """
+    to_be_written = _paths_to_be_written(here, branch, main, last)
+    in_the_way = uncommitted_files.blocking(branch.root, to_be_written)
+    if not in_the_way:
+        return
+    if untracked := uncommitted_files.untracked(branch.root, in_the_way):
+        names = path_lists.few(untracked)
+        detail = f"combining it with {main.shown} would overwrite untracked files in its worktree: {names}"
+        raise NotLanded(Reason.IN_THE_WAY, detail, "Move them away, then land again", paths=untracked)
+
+
+def _paths_to_be_written(here: Checkout, branch: Branch, main: Branch, last: str) -> set[str]:
+    """Return the paths that Git may write while it combines the branch with main."""
     # A rebase writes each commit in turn, so a file also counts if a later commit deletes or moves it again.
     own_commits = (branch.commit, f"^{main.commit}", f"^{last}")
-    added_by_branch = {*commit_logs.paths(here.common_dir, *own_commits, only="A", with_merges=True)}
+    changed_by_branch = commit_logs.paths(here.common_dir, *own_commits)
+    only_in_main = _added(here, branch.commit, main.commit)
+
     base = ancestry.merge_base(here.common_dir, branch.commit, last) or last
-    added_by_main = _added(here, base, main.commit)
-    written = {*commit_logs.paths(here.common_dir, *own_commits), *_added(here, branch.commit, main.commit)}
-    written.update(_relocated(branch.root, base, added_by_branch, main.commit, added_by_main))
-    written.update(_relocated(branch.root, base, added_by_main, branch.commit, added_by_branch))
-    uncommitted = uncommitted_files.blocking(branch.root, written)
-    if uncommitted and (paths := uncommitted_files.untracked(branch.root, uncommitted)):
-        names = path_lists.few(paths)
-        detail = f"combining it with {main.shown} would overwrite untracked files in its worktree: {names}"
-        raise NotLanded(Reason.IN_THE_WAY, detail, "Move them away, then land again", paths=paths)
+    added_by_branch = set(commit_logs.paths(here.common_dir, *own_commits, only="A", with_merges=True))
+    branch_side = _Side(branch.commit, added_by_branch)
+    main_side = _Side(main.commit, _added(here, base, main.commit))
+    moved_by_main = _in_renamed_folders(branch.root, base, adding=branch_side, renaming=main_side)
+    moved_by_branch = _in_renamed_folders(branch.root, base, adding=main_side, renaming=branch_side)
+    return {*changed_by_branch, *only_in_main, *moved_by_main, *moved_by_branch}
 
 
-def _relocated(root: str, base: str, added: Collection[str], other: str, other_added: Collection[str]) -> Iterator[str]:
-    """Yield the paths to which Git may move the files that one side has ``added`` since the commit ``base``.
+def _in_renamed_folders(root: str, base: str, *, adding: _Side, renaming: _Side) -> Iterator[str]:
+    """Yield the paths on disk to which Git may move one side's new files, because the other side renamed their folder.
 
-    Say one side adds old/x, and the ``other`` side renames old to new. Git then writes new/x, which neither side has.
-    Which rename Git detects depends on its version and settings. So if a folder is gone on the other side, each folder
-    that has got files there counts as its possible new name.
+    Say one side adds old/x, and the other side renames old to new. Git then writes new/x, which neither side has.
+    Which rename Git detects depends on its version and settings. So if a folder is gone on the renaming side, each
+    folder that has got files there counts as its possible new name.
     """
-    if not added or not other_added:
+    if not adding.added or not renaming.added:
         return
-    gone = _folders(root, base) - _folders(root, other)
-    filled = {*repo_paths.upwards(os.path.dirname(path)) for path in other_added}
+    vanished_folders = _folders(root, base) - _folders(root, renaming.commit)
+    folders_with_new_files = {*_folders_above(path) for path in renaming.added}
     # A folder that is not on disk has no file to lose.
-    new_names = [folder for folder in filled if os.path.isdir(f"{root}/{folder}")]
-    for path in added:
-        for folder in gone.intersection(repo_paths.upwards(os.path.dirname(path))):
-            candidates = (os.path.join(name, path.removeprefix(f"{folder}/")) for name in new_names)
-            yield from (candidate for candidate in candidates if os.path.lexists(f"{root}/{candidate}"))
+    new_folders = [folder for folder in folders_with_new_files if os.path.isdir(f"{root}/{folder}")]
+    for path in adding.added:
+        for old_folder in vanished_folders.intersection(_folders_above(path)):
+            within_folder = path.removeprefix(f"{old_folder}/")
+            for new_folder in new_folders:
+                new_path = os.path.join(new_folder, within_folder)
+                if os.path.lexists(f"{root}/{new_path}"):
+                    yield new_path
+
+
+def _folders_above(path: str) -> Iterator[str]:
+    return repo_paths.upwards(os.path.dirname(path))
 
 
 def _added(here: Checkout, old: str, new: str) -> set[str]:

@@ -1,14 +1,18 @@
-"""Detect the loss of a nested repository, or of a file that is too large to read.
+"""Detect that uncommitted work was lost in a nested repository, or in a file that is too large to read.
 
-The edit history cannot compare the contents of either, so it compares their fingerprints (see `fingerprints`). A
-`Draft` is a change of one file that is about to be recorded. Its ``undone`` lists the uncommitted work that the change
-removed.
+The edit history finds most losses by comparing lines. But say Ana has put a 2 GB data.bin into the checkout, and Ben
+overwrites it. The history has no lines of that file, so this would look like an ordinary edit. What it has is a
+"fingerprint": a few bytes that identify a large file's content, or a nested repository. This module compares those.
+
+A `Draft` is a change of one path that is about to be recorded. Its ``reading`` is the path as it is now, and
+``reading.old`` is what the history last recorded there. Start at `find_losses`.
 """
 
 import io
 import os
 import stat
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 from synapse_git.base.files import open_file
 from synapse_git.history.lines.line_owners import FRESH, Undone
@@ -23,86 +27,157 @@ from synapse_git.history.storage.records import FileState
 from synapse_git.repo.git_objects import GITLINK
 
 
+class _MoveKey(NamedTuple):
+    """What stays the same when a file moves: its size, and its fingerprint or else its modification time."""
+
+    size: int
+    fingerprint_or_time: bytes | int
+
+
 def find_losses(drafts: Sequence[Draft], tree: WorkingTree, blobs: Blobs) -> None:
-    """Correct ``undone`` and the owners of each draft that concerns a nested repository or a large file."""
-    by_path = {draft.path: draft for draft in drafts}
-    arrivals = {_identity(draft.reading): draft for draft in drafts if draft.changed and draft.reading.mode}
-    for draft in drafts:
-        reading, old = draft.reading, draft.reading.old
-        if old is None:
-            continue
-        # A directory above the file has become a repository, as by `git init`. The file is not lost, and its owners now
-        # share that repository.
-        if reading.nested_in:
-            draft.undone = []
-            if repository := by_path.get(reading.nested_in):
-                repository.owned = Owned(None, repository.owned.whole | old.ownership.owners)
-            continue
-        if _is_repository_gone(old, reading) or _is_overwritten(old, draft, tree, blobs):
-            # All earlier work in it is lost. `FRESH` is a placeholder for the writer of this change.
-            draft.undone = file_owners.all_added(old.ownership.with_text(draft.old.texts), draft.old)
-            draft.changed = True
-            draft.owned = Owned(None, FRESH)
-        # The history has no content by which to follow a move. ``pending`` means that the file was not copied.
-        if draft.undone and (old.pending or old.copy.fingerprint):
-            _follow_move(old, draft, arrivals)
-        if old.copy.mode == GITLINK and _is_agents_own(old, draft):
-            draft.undone = []
+    """Correct the drafts for nested repositories and large files, in place.
 
-
-def _is_repository_gone(old: FileState, reading: Reading) -> bool:
-    if old.copy.mode != GITLINK or not old.copy.fingerprint:
-        return False
-    return reading.mode != GITLINK or fingerprints.is_another_repository(old.copy.fingerprint, reading.fingerprint)
-
-
-def _is_overwritten(old: FileState, draft: Draft, tree: WorkingTree, blobs: Blobs) -> bool:
-    """Return true if a file that is or was too large to read has been replaced with other content.
-
-    Without this check, such a change would count as an ordinary edit.
+    That concerns the work that each change has removed (``undone``), and who owns the path afterwards (``owned``).
     """
-    reading, copy = draft.reading, old.copy
-    is_file = stat.S_ISREG(copy.mode) and stat.S_ISREG(reading.mode)
-    if not (is_file and draft.changed and (copy.fingerprint or reading.fingerprint)):
+    by_path = {draft.path: draft for draft in drafts}
+    move_targets = _possible_move_targets(drafts)
+    for draft in drafts:
+        old = draft.reading.old
+        if old is None:  # the path had no uncommitted work to lose
+            continue
+        if draft.reading.nested_in:
+            _hand_over_to_repository(old, draft, repository=by_path.get(draft.reading.nested_in))
+            continue
+        if _is_repository_gone(old, draft.reading) or _is_large_file_replaced(old, draft, tree, blobs):
+            _mark_all_work_as_lost(old, draft)
+        # The next two cases look like losses, but are none.
+        if draft.undone and _has_no_lines_to_follow(old):
+            _follow_move(old, draft, move_targets)
+        if _was_repository(old) and _is_agents_own_work(old, draft):
+            # An agent has deleted its own scratch clone.
+            draft.undone = []
+
+
+def _hand_over_to_repository(old: FileState, file: Draft, repository: Draft | None) -> None:
+    """Handle a file whose directory has become a repository, as by `git init`.
+
+    The file is not lost. Its owners become owners of that repository.
+    """
+    file.undone = []
+    if repository:
+        repository.owned = Owned(lines=None, whole=repository.owned.whole | old.ownership.owners)
+
+
+def _mark_all_work_as_lost(old: FileState, draft: Draft) -> None:
+    old_content = draft.old
+    old_owners = old.ownership.with_text(old_content.texts)
+    draft.undone = file_owners.all_added(old_owners, old_content)
+    draft.changed = True
+    # `FRESH` is a placeholder for the writer of this change, who now owns all of the path.
+    draft.owned = Owned(lines=None, whole=FRESH)
+
+
+def _was_repository(old: FileState) -> bool:
+    return old.copy.mode == GITLINK
+
+
+def _is_repository_gone(old: FileState, now: Reading) -> bool:
+    """Return true if the path had a nested repository, and now has none or another."""
+    if not _was_repository(old) or not old.copy.fingerprint:
         return False
-    # Skip a change that is known to remove work already, an edit tool's replacement (``exact``), and an undo or a
-    # recovery (``restores``). Also skip a file that matches HEAD, or that the settings exclude from copying.
-    if draft.undone or draft.cause.exact or draft.cause.restores or reading.clean or reading.excluded:
+    if now.mode != GITLINK:
+        return True
+    return fingerprints.is_another_repository(old.copy.fingerprint, now.fingerprint)
+
+
+def _is_agents_own_work(old: FileState, draft: Draft) -> bool:
+    """Return true if the change is by an agent, and that agent was the only owner of the path."""
+    writer = draft.cause.writer
+    is_agent = bool(writer.agents)
+    return is_agent and all(writer.overlaps(owner) for owner in old.ownership.owners)
+
+
+# ---- large files ----
+
+
+def _is_large_file_replaced(old: FileState, draft: Draft, tree: WorkingTree, blobs: Blobs) -> bool:
+    """Return true if a file that is or was too large to read has been replaced with other content."""
+    if not _is_change_of_large_file(old, draft) or _needs_no_comparison(old, draft):
         return False
-    if old.ignored and draft.cause.writer.is_guess:  # programs rewrite their databases all the time
+    old_fingerprint = _fingerprint_of_old_content(old, blobs)
+    if not old_fingerprint:
         return False
-    fingerprint = copy.fingerprint
-    if not fingerprint and not old.pending and (content := blobs.get(copy.blob)):
-        fingerprint = fingerprints.of_file(io.BytesIO(content), copy.size)
     try:
-        with open_file(tree.full(reading.path)) as file:
-            size = os.fstat(file.fileno()).st_size
-            return bool(fingerprint) and fingerprints.is_replaced(fingerprint, copy.size, file, size)
+        with open_file(tree.full(draft.path)) as file:
+            new_size = os.fstat(file.fileno()).st_size
+            return fingerprints.is_replaced(old_fingerprint, old.copy.size, file, new_size)
     except OSError:
         return False
 
 
-def _identity(reading: Reading) -> tuple[int, bytes | int]:
-    """Return a key by which to recognise the file after a move: its size and its fingerprint.
+def _is_change_of_large_file(old: FileState, draft: Draft) -> bool:
+    now = draft.reading
+    stays_regular_file = stat.S_ISREG(old.copy.mode) and stat.S_ISREG(now.mode)
+    # A regular file has a fingerprint only if it is too large to read.
+    is_or_was_large = bool(old.copy.fingerprint or now.fingerprint)
+    return draft.changed and stays_regular_file and is_or_was_large
 
-    A file without a fingerprint is recognised by its modification time, which a move keeps.
-    """
-    return reading.size, reading.fingerprint or reading.stamp.modified_ns
+
+def _needs_no_comparison(old: FileState, draft: Draft) -> bool:
+    """Return true if the change is judged elsewhere, or is not to be reported as a loss."""
+    is_already_a_loss = bool(draft.undone)
+    is_by_edit_tool = draft.cause.exact
+    is_undo_or_recovery = draft.cause.restores
+    if is_already_a_loss or is_by_edit_tool or is_undo_or_recovery:
+        return True
+    equals_head = draft.reading.clean
+    is_excluded_by_settings = draft.reading.excluded
+    if equals_head or is_excluded_by_settings:
+        return True
+    # Programs rewrite their databases all the time. So skip a file that Git ignores, if its writer is only a guess.
+    return old.ignored and draft.cause.writer.is_guess
 
 
-def _follow_move(old: FileState, source: Draft, arrivals: dict[tuple[int, bytes | int], Draft]) -> None:
+def _fingerprint_of_old_content(old: FileState, blobs: Blobs) -> bytes:
+    """Return the recorded fingerprint, or compute it from the history's copy. Return b"" if there is neither."""
+    if old.copy.fingerprint:
+        return old.copy.fingerprint
+    content = None if _was_not_copied(old) else blobs.get(old.copy.blob)
+    return fingerprints.of_file(io.BytesIO(content), old.copy.size) if content else b""
+
+
+def _was_not_copied(old: FileState) -> bool:
+    """Return true if the history's copy of the old content is still to be made, or was refused."""
+    return bool(old.pending)
+
+
+# ---- moves, as in `mv data.bin old/` ----
+
+
+def _has_no_lines_to_follow(old: FileState) -> bool:
+    """Return true if the history cannot recognise the old content at another path by its lines."""
+    return _was_not_copied(old) or bool(old.copy.fingerprint)
+
+
+def _possible_move_targets(drafts: Sequence[Draft]) -> dict[_MoveKey, Draft]:
+    """Return the drafts of the paths that have changed and that exist now."""
+    targets = {}
+    for draft in drafts:
+        now = draft.reading
+        exists = bool(now.mode)
+        if draft.changed and exists:
+            targets[_MoveKey(now.size, now.fingerprint or now.stamp.modified_ns)] = draft
+    return targets
+
+
+def _follow_move(old: FileState, source: Draft, targets: Mapping[_MoveKey, Draft]) -> None:
     """If the file has only moved to another path, record no loss, and pass its owners on to the new path."""
-    target = arrivals.get((old.copy.size, old.copy.fingerprint or old.stamp.modified_ns))
-    if target and target is not source:
-        # ``whole`` is a pseudo-line for the whole content. As a returned hunk, it gives the new path to the old owners.
-        target.returned.append(Undone(old.ownership.owners, (source.old.whole,)))
-        source.undone, source.overwritten = [], False
-
-
-def _is_agents_own(old: FileState, draft: Draft) -> bool:
-    """Return true if an agent has changed something that only this agent owned.
-
-    If an agent deletes its own scratch clone, that is not worth listing as a loss.
-    """
-    writer = draft.cause.writer
-    return bool(writer.agents) and all(map(writer.overlaps, old.ownership.owners))
+    target = targets.get(_MoveKey(old.copy.size, old.copy.fingerprint or old.stamp.modified_ns))
+    if target is None or target is source:
+        return
+    # A draft's `returned` lists earlier work that has come back, and that gets its old owners again. Such work is a
+    # list of lines, so use the made-up line that stands for a file's whole content.
+    whole_content = source.old.whole
+    target.returned.append(Undone(old.ownership.owners, added=(whole_content,)))
+    source.undone = []
+    source.overwritten = False
