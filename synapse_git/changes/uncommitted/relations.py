@@ -59,7 +59,7 @@ class Viewpoint:
         """
         holders = self._holders(writer)
         # `Relation` is ordered from the least to the best protected. A change without holders is the user's.
-        strictest = max(map(self.relation_to, holders), default=Relation.PERSONS)
+        strictest = max(map(self.relation_to, holders), default=Relation.USER_OR_ENDED)
         is_received = holders != writer.agents and agent_names.related(holders[0], self.agent)
         if is_received or (strictest is Relation.OWN and self._is_from_before_run(writer)):
             return Relation.PASSED
@@ -78,7 +78,7 @@ class Viewpoint:
             return Relation.PASSED
         # An ended session's lines count as the user's, unless that session had ended before the acting agent's began.
         if not self._actors.get(self.agent) or not self._actors.has_preceded(name, me):
-            return Relation.PERSONS
+            return Relation.USER_OR_ENDED
         if other and me.has_task_of(other):
             return Relation.OWN
         if other and me.has_loop_of(other):

@@ -64,7 +64,7 @@ def _is_unpushed(here: Checkout) -> bool:
 def _describe_drafts(ctx: CheckContext, here: Checkout) -> str:
     """Return a notice that lists the uncommitted changes of the user and of other running agents in ``here``, or ''."""
     paths_by_writer: dict[str, list[str]] = {}
-    for path in sorted(ctx.files_of(here, Relation.PERSONS, *rights.LIVE)):
+    for path in sorted(ctx.files_of(here, Relation.USER_OR_ENDED, *rights.LIVE)):
         owners = ctx.unfinished(here)[path].ownership.owners
         for name in names_of(owner for owner in owners if not owner.may_be(ctx.agent)):
             paths_by_writer.setdefault("the user" if name == YOU else texts.safe(name), []).append(path)

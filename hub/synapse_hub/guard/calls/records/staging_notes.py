@@ -77,7 +77,7 @@ def note_staged(ctx: CheckContext, steps: GitSteps) -> list[tuple[Checkout, list
         for effect in step.effects:
             if isinstance(effect, Stages) and step.name != "git commit":
                 users_files = pathspecs.matching(
-                    here, step.directory, effect.pathspecs, ctx.files_of(here, Relation.PERSONS)
+                    here, step.directory, effect.pathspecs, ctx.files_of(here, Relation.USER_OR_ENDED)
                 )
                 states = {path: ctx.unfinished(here)[path] for path in users_files}
                 ctx.work.staging.note(here, states, commits=commits)

@@ -39,7 +39,7 @@ class Owner:
 
 
 OWN = Owner(Relation.OWN)
-PERSON = Owner(Relation.PERSONS)
+PERSON = Owner(Relation.USER_OR_ENDED)
 
 
 def of_live(name: str, view: Viewpoint) -> Owner:
@@ -93,7 +93,7 @@ def of_writer(writer: Writer, view: Viewpoint) -> Owner:
             return replace(_best_protected(live_others), guess=guess)
         if relation is Relation.LEFT_OVER:
             return Owner(Relation.LEFT_OVER, sessions)
-        return Owner(Relation.PERSONS, ended=sessions)
+        return Owner(Relation.USER_OR_ENDED, ended=sessions)
     # The agent may be the writer, but that is not certain. `writer.seen` is set while the tool call is still open, when
     # it may yet turn out that the call was not running at the time of the change.
     if others or writer.seen:

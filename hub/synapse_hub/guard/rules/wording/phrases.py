@@ -39,7 +39,7 @@ def by_file(harms: Iterable[Harm]) -> Holders:
 def are_persons(holders: Holders) -> bool:
     """Return true if the best protected work in each file is the user's own, and not that of an ended session."""
     best_protected = [max(owners) for owners in holders.values()]
-    return all(owner.relation is Relation.PERSONS and not owner.ended for owner in best_protected)
+    return all(owner.relation is Relation.USER_OR_ENDED and not owner.ended for owner in best_protected)
 
 
 def with_owners(holders: Holders) -> str:
@@ -128,9 +128,9 @@ def verb(loss: Loss) -> str:
 def origin(owner: Owner) -> str:
     """Say where the lines of this owner come from."""
     match owner.relation:
-        case Relation.PERSONS if owner.ended:
+        case Relation.USER_OR_ENDED if owner.ended:
             return f"left by {texts.safe(owner.ended)}, which has ended"
-        case Relation.PERSONS:
+        case Relation.USER_OR_ENDED:
             return "the user's edit"
         case Relation.PASSED if owner.giver:
             return f"passed on by {texts.safe(owner.giver)}"
