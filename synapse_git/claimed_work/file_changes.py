@@ -5,8 +5,8 @@ the same if they have the same "digest", which is like ``git patch-id`` for one 
 one line of context, and any change of mode, but no line numbers. Git does not merge changes of adjacent lines, so a
 merge without conflicts usually keeps the digest.
 
-Call `in_spans` to find the changes, and then `digests`. ``repository`` must run Git in the git dir, so that no
-checkout's `.gitattributes` affects the patches. Functions may raise `CheckoutError`.
+A "span" is a pair of commits to compare. Call `in_spans` to find the changes, and then `digests`. ``repository`` must
+run Git in the git dir, so that no checkout's `.gitattributes` affects the patches. Functions may raise `CheckoutError`.
 """
 
 import hashlib
@@ -27,7 +27,7 @@ type Span = tuple[str, str]
 _MAX_PATHSPECS = 128
 # These options override the settings that would give two machines different patches.
 _PATCH = ("-p", "-U1", "--full-index", "--no-ext-diff", "--no-textconv", "--diff-algorithm=myers", "--indent-heuristic")
-_BLOBS = re.compile(rb"^index (\w+)\.\.(\w+)", re.MULTILINE)
+_INDEX_LINE = re.compile(rb"^index (\w+)\.\.(\w+)", re.MULTILINE)
 # Git's exit status for a fatal error, as when a partial clone lacks a file's content and may not fetch it.
 _LACKS_OBJECT = 128
 
@@ -40,12 +40,26 @@ class Change(NamedTuple):
     after: FileVersion
 
     def through(self, later: Change) -> Change:
-        """Return the change from before this one until after ``later``."""
-        return Change((self.span[0], later.span[1]), self.before, later.after)
+        """Return the combined change, from this change's old side to the new side of ``later``."""
+        old_commit, _ = self.span
+        _, new_commit = later.span
+        return Change((old_commit, new_commit), self.before, later.after)
 
     def undone(self) -> Change:
         """Return the opposite change."""
-        return Change((self.span[1], self.span[0]), self.after, self.before)
+        old_commit, new_commit = self.span
+        return Change((new_commit, old_commit), self.after, self.before)
+
+
+class _Blobs(NamedTuple):
+    """A file's object ids before and after a change. An id is '' where the file does not exist."""
+
+    old: str
+    new: str
+
+    @classmethod
+    def of(cls, change: Change) -> _Blobs:
+        return cls(change.before.oid, change.after.oid)
 
 
 def in_spans(
@@ -57,12 +71,15 @@ def in_spans(
         return found
     pathspecs = paths if paths and len(paths) <= _MAX_PATHSPECS else ()
     printed = _compare(repository, found, (*commit_logs.RAW_DIFF, "--always"), pathspecs)
-    fields, remaining, span = iter(repo_paths.from_bytes(printed).split("\0")[:-1]), iter(found), ("", "")
-    # Git prints a commit's id for each span, in order, and with `--always` even if nothing differs. Each changed file
-    # follows as two fields: `:OLD_MODE MODE OLD_ID ID LETTER`, and the path.
+    # For each span in order, Git prints a commit's id. With `--always` it does so even if nothing differs. Each changed
+    # file follows as two fields: `:OLD_MODE MODE OLD_ID ID LETTER`, and the path. Each field ends with a NUL.
+    fields = iter(repo_paths.from_bytes(printed).split("\0")[:-1])
+    remaining_spans = iter(found)
+    span: Span = ("", "")
     for field in fields:
-        if not field.startswith(":"):
-            span = next(remaining)
+        is_commit_id = not field.startswith(":")
+        if is_commit_id:
+            span = next(remaining_spans)
             continue
         old_mode, mode, old_oid, oid, letter = field.removeprefix(":").split()
         path = next(fields)
@@ -74,8 +91,8 @@ def in_spans(
 
 
 def digests(repository: git.Access, changes: Collection[Change]) -> dict[Change, str]:
-    """Return the `digest` of each change. It is '' for a change of content for which `hunks` finds nothing."""
-    return {change: digest(change, found) for change, found in hunks(repository, changes).items()}
+    """Return the `digest` of each change."""
+    return {change: digest(change, its_hunks) for change, its_hunks in hunks(repository, changes).items()}
 
 
 def hunks(repository: git.Access, changes: Collection[Change]) -> dict[Change, list[bytes]]:
@@ -84,39 +101,51 @@ def hunks(repository: git.Access, changes: Collection[Change]) -> dict[Change, l
     A binary file has no hunks. If a partial clone lacks a file's content, Git stops there. That change then has no
     hunks, and neither have the changes that the same Git process would have printed later.
     """
-    # Hunks depend only on the old and the new blob, so one span is enough for each such pair of a path.
-    spans_by_path = defaultdict[str, dict[tuple[str, str], Span]](dict)
+    # Hunks depend only on the two blobs. So if several spans change a path in the same way, compare only one of them.
+    spans_by_path = defaultdict[str, dict[_Blobs, Span]](dict)
     for change in changes:
-        spans_by_path[change.after.path][change.before.oid, change.after.oid] = change.span
-    by_blobs: dict[tuple[str, str], list[bytes]] = {}
+        spans_by_path[change.after.path][_Blobs.of(change)] = change.span
+    hunks_by_blobs: dict[_Blobs, list[bytes]] = {}
     for paths in batched(sorted(spans_by_path), _MAX_PATHSPECS, strict=False):
         spans = {*spans_by_path[path].values() for path in paths}
-        printed = _compare(repository, spans, ("-r", "--no-commit-id", *_PATCH), paths, ok=(0, _LACKS_OBJECT))
-        by_blobs |= _parse_hunks(printed)
-    return {change: by_blobs.get((change.before.oid, change.after.oid), []) for change in changes}
+        patch = _compare(repository, spans, ("-r", "--no-commit-id", *_PATCH), paths, ok=(0, _LACKS_OBJECT))
+        hunks_by_blobs |= _parse_hunks(patch)
+    return {change: hunks_by_blobs.get(_Blobs.of(change), []) for change in changes}
 
 
 def digest(change: Change, its_hunks: Collection[bytes]) -> str:
-    """Return the digest of a change whose `hunks` are known, or '' if it has none, unless only its mode changes."""
+    """Hash a change's `hunks` and its change of mode. Return '' if the content changes but there are no hunks."""
     before, after = change.before, change.after
-    changes_only_mode = before.oid == after.oid and before.mode != after.mode
-    if not (its_hunks or changes_only_mode):
+    changes_mode = before.mode != after.mode
+    changes_only_mode = changes_mode and before.oid == after.oid
+    if not its_hunks and not changes_only_mode:
         return ""
-    modes = f"{before.mode}>{after.mode}" if before.mode != after.mode else ""
+    modes = f"{before.mode}>{after.mode}" if changes_mode else ""
     return hashlib.sha256(modes.encode() + b"\n" + b"\n".join(its_hunks)).hexdigest()[:32]
 
 
-def _parse_hunks(patch: bytes) -> dict[tuple[str, str], list[bytes]]:
-    """Map the old and the new object id of each file in a patch to its hunks, without their headers."""
+def _parse_hunks(patch: bytes) -> dict[_Blobs, list[bytes]]:
+    """Return the hunks of each file in a patch, without their ``@@`` lines."""
     found = {}
     for section in patch.removesuffix(b"\n").split(b"\ndiff --git "):
         header, _, body = section.partition(b"\n@@")
-        if body and (blobs := _BLOBS.search(header)):
-            old, new = (oid.decode() if oid.strip(b"0") else "" for oid in blobs.groups())
-            # With `diff.suppressBlankEmpty`, an empty line of context lacks its leading space.
-            body = b"\n".join(line or b" " for line in body.split(b"\n"))
-            found[old, new] = [hunk.partition(b"\n")[2] for hunk in body.split(b"\n@@")]
+        index_line = _INDEX_LINE.search(header)
+        if not body or not index_line:
+            continue
+        # With `diff.suppressBlankEmpty`, an empty line of context lacks its leading space. Put the space back.
+        body = b"\n".join(line or b" " for line in body.split(b"\n"))
+        blobs = _Blobs(_object_id(index_line[1]), _object_id(index_line[2]))
+        found[blobs] = [_without_first_line(hunk) for hunk in body.split(b"\n@@")]
     return found
+
+
+def _object_id(printed: bytes) -> str:
+    """Decode an object id. Return '' for an id of all zeros, which Git prints for a file that does not exist."""
+    return printed.decode() if printed.strip(b"0") else ""
+
+
+def _without_first_line(text: bytes) -> bytes:
+    return text.partition(b"\n")[2]
 
 
 def _compare(

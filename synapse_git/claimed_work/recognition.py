@@ -1,21 +1,23 @@
 """Tell the holder's changes of claimed files from anybody else's. Start at `trespasses`.
 
 Ana holds a claim on a file, and Ben merges her pull request. His push changes the file, but must pass. Git does not say
-whose work a merged or squashed change is. So Ana's claim has a `WorkReport` of what she has pushed, and a change of a
-claimed file passes if it equals one of these:
+whose work a merged or squashed change is. So Ana's claim has a `WorkReport`, which lists the branches and the versions
+of files that she has pushed. A change of a claimed file is allowed if it equals one of these:
 
 - a version in her report, or the change on one of her reported branches (`_holders_spans`);
-- the file as main has it, or a change that another long-lived branch has made (`_promoted_spans`).
+- the file as main has it, or a change that another long-lived branch has made (`_long_lived_spans`).
 
 Two changes are equal if they end in the same object id and mode, or have the same "digest": a hash of the patch without
-line numbers. A "span" is a pair of commits to compare. See `file_changes` for both.
+line numbers. A "span" is a pair of commits to compare, old and new. A "long-lived" branch is one like main or
+release/2.1. A "trespass" is a change of a claimed file that is not allowed.
 
-The ``pre-push`` hook, ``check --commits`` and a Git server's hook all use this rule. It asks no hub, and works in a
-bare repository. No Git process is started per commit or per claim. Functions may raise `CheckoutError`.
+The ``pre-push`` hook, ``check --commits`` and a Git server's hook all use this rule. It asks no hub (our background
+server), and works in a bare repository. No Git process is started per commit or per claim. Functions may raise
+`CheckoutError`.
 """
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import msgspec
@@ -42,9 +44,9 @@ class Update(NamedTuple):
     Attributes:
         branches: the commit of each branch of the team's repository before the update, by name.
         main: the name of the main branch.
-        long_lived: maps each long-lived branch, such as main or release/2.1, to '' or to a commit. With a commit, only
-            the branch's later changes can let the update pass. The ``pre-push`` hook does not apply this rule to a push
-            that creates a branch. So if its clone has created one since the claim, it gives the commit of that push.
+        long_lived: for each long-lived branch, the commit after which its changes are trusted, or '' to trust them all.
+            The ``pre-push`` hook sets a commit if its clone has created the branch since the claim, because it does not
+            check a push that creates a branch.
     """
 
     old: str
@@ -55,15 +57,20 @@ class Update(NamedTuple):
     long_lived: Mapping[str, str]
 
     @classmethod
-    def of(cls, lines: Mainlines, folder: str, target: str, old: str, new: str) -> Update:
+    def of(cls, mainlines: Mainlines, ref_prefix: str, target: str, old: str, new: str) -> Update:
         """Describe a push that moves the branch ``target``.
 
-        ``folder`` is the prefix of the refs that stand for the team's branches, such as ``refs/remotes/origin/``.
+        The refs that start with ``ref_prefix``, such as ``refs/remotes/origin/``, stand for the team's branches.
         """
-        refs = (ref for ref in lines.refs.values() if ref.name.startswith(folder) and not ref.leads_to)
-        branches = {ref.name.removeprefix(folder): ref.commit for ref in refs} | {target: old}
-        long_lived = dict.fromkeys(filter(lines.is_long_lived, branches), "")
-        return cls(old, new, old, branches, lines.main.name if lines.main else "", long_lived)
+        branches = {}
+        for ref in mainlines.refs.values():
+            is_symbolic = bool(ref.leads_to)
+            if ref.name.startswith(ref_prefix) and not is_symbolic:
+                branches[ref.name.removeprefix(ref_prefix)] = ref.commit
+        branches[target] = old
+        long_lived = {name: "" for name in branches if mainlines.is_long_lived(name)}
+        main = mainlines.main.name if mainlines.main else ""
+        return cls(old, new, tip=old, branches=branches, main=main, long_lived=long_lived)
 
 
 class Trespass(NamedTuple):
@@ -77,46 +84,76 @@ class Trespass(NamedTuple):
     paths: list[str]
 
 
-def trespasses(repository: git.Access, update: Update, claims: Sequence[ClaimDocument]) -> list[Trespass]:
-    """Return a `Trespass` for each of the ``claims`` that stands in the way of ``update``.
+class _Comparison(NamedTuple):
+    """The update's ``change`` of a claimed file, which must equal one of the ``allowed`` changes of that file."""
 
-    An ``--until-merged`` claim is left out if its work was merged before the update. Such a claim is still listed as
-    long as no hub has fetched the merge.
-    """
+    change: Change
+    allowed: list[Change]
+
+    def ends_in_allowed_version(self) -> bool:
+        return any(allowed.after == self.change.after for allowed in self.allowed)
+
+
+class _Undecided(NamedTuple):
+    """A possible trespass, and the comparisons of its files that only the digests can decide."""
+
+    suspect: Trespass
+    comparisons: list[_Comparison]
+
+
+def trespasses(repository: git.Access, update: Update, claims: Sequence[ClaimDocument]) -> list[Trespass]:
+    """Return a `Trespass` for each of the ``claims`` that stands in the way of ``update``."""
     span = update.old, update.new
     changes = file_changes.in_spans(repository, [span])[span]
-    # The cheap comparison comes first. Only what it cannot explain needs the history and the patches.
-    found = unreported(claims, [change.after for change in changes.values()])
-    found = found and _unrecognised(repository, update, changes, found)
-    awaited = [one.report for one in found if one.claim.get("until_merged")]
-    merged = arrival.merged(repository, awaited, update.branches)
-    return [one for one in found if not (one.claim.get("until_merged") and one.report in merged)]
+    # The steps go from cheap to costly, and each looks only at the files that the steps before it have not allowed.
+    suspects = unreported(claims, [change.after for change in changes.values()])
+    if not suspects:
+        return []
+    undecided = _compare_versions(repository, update, changes, suspects)
+    found = _compare_digests(repository, undecided)
+    return _without_merged_claims(repository, update, found)
 
 
 def unreported(claims: Sequence[ClaimDocument], files: Sequence[FileVersion]) -> list[Trespass]:
     """Return, for each claim, the claimed ``files`` whose object id and mode are not in its report.
 
-    This needs no repository. Paths are matched with the claims regardless of case and Unicode normalisation.
+    This needs no repository.
     """
-    # Index the files by their own path (`at`), and by that path and each folder above it (`beneath`).
-    at, beneath = defaultdict[str, set[FileVersion]](set), defaultdict[str, set[FileVersion]](set)
-    for file in files:
-        path = repo_paths.fold(file.path)
-        at[path].add(file)
-        for folder in repo_paths.upwards(path):
-            beneath[folder].add(file)
+    index = _FileIndex(files)
     found = []
     for claim in claims:
-        # A claim without paths covers the whole tree.
-        scope = [repo_paths.fold(repo_paths.from_wire(path)) for path in claim["paths"]] or [repo_paths.ROOT]
-        claimed = {*beneath[path] for path in scope}
-        # A file that takes the place of a folder also changes what is claimed in that folder.
-        folders = {*repo_paths.upwards(path) for path in scope}
-        claimed |= {*at[folder] for folder in folders}
-        report = _report_of(claim) if claimed else WorkReport()
-        if others := claimed.difference(file.version for file in report.all_files):
-            found.append(Trespass(claim, report, sorted(file.path for file in others)))
+        claimed_files = index.covered_by(claim)
+        if not claimed_files:
+            continue
+        report = _report_of(claim)
+        reported_files = {file.version for file in report.all_files}
+        if unreported_files := claimed_files - reported_files:
+            found.append(Trespass(claim, report, sorted(file.path for file in unreported_files)))
     return found
+
+
+class _FileIndex:
+    """Finds the files that a claim covers. Paths are compared regardless of case and Unicode normalisation."""
+
+    def __init__(self, files: Sequence[FileVersion]) -> None:
+        self._at = defaultdict[str, set[FileVersion]](set)
+        self._at_or_below = defaultdict[str, set[FileVersion]](set)
+        for file in files:
+            path = repo_paths.fold(file.path)
+            self._at[path].add(file)
+            for path_or_parent in repo_paths.upwards(path):
+                self._at_or_below[path_or_parent].add(file)
+
+    def covered_by(self, claim: ClaimDocument) -> set[FileVersion]:
+        claimed_paths = [repo_paths.fold(repo_paths.from_wire(path)) for path in claim["paths"]]
+        covered: set[FileVersion] = set()
+        # A claim without paths covers the whole tree.
+        for path in claimed_paths or [repo_paths.ROOT]:
+            covered |= self._at_or_below[path]
+            # A file `art` that replaces the folder `art/` also changes the claimed `art/logo.png`.
+            for path_or_parent in repo_paths.upwards(path):
+                covered |= self._at[path_or_parent]
+        return covered
 
 
 def _report_of(claim: ClaimDocument) -> WorkReport:
@@ -124,89 +161,122 @@ def _report_of(claim: ClaimDocument) -> WorkReport:
     return report if report.is_valid() else WorkReport()
 
 
-def _unrecognised(
+def _compare_versions(
     repository: git.Access, update: Update, changes: Mapping[str, Change], suspects: Sequence[Trespass]
-) -> list[Trespass]:
-    """Return the ``suspects``, as `unreported` has found them, without the paths whose change can be explained.
+) -> list[_Undecided]:
+    """Compare the ``changes`` of the suspects' paths with the allowed changes. Return those that end differently."""
+    graph = CommitGraph(repository, _compared_commits(update, suspects))
+    long_lived_spans = set(_long_lived_spans(graph, update))
+    spans_per_suspect = [long_lived_spans.union(_holders_spans(graph, update, suspect.report)) for suspect in suspects]
+    all_spans = {*spans for spans in spans_per_suspect}
+    all_paths = {*suspect.paths for suspect in suspects}
+    changes_by_span = file_changes.in_spans(repository, all_spans, all_paths)
 
-    A change is explained if its digest is in the report, or if it equals a change in `_holders_spans` or in
-    `_promoted_spans`. A suspect with no path left is dropped.
-    """
-    # The graph answers only for the commits that it is given, so collect all that the two kinds of span ask about.
-    heads = {update.tip, update.new, *(update.branches[name] for name in update.long_lived)}
-    heads.update(update.long_lived.values())
-    for suspect in suspects:
-        heads.add(update.branches.get(suspect.report.base, ""))
-        heads.update(*((one.commit, update.branches.get(one.name, "")) for one in suspect.report.branches or ()))
-    graph = CommitGraph(repository, heads)
-    promoted = {*_promoted_spans(graph, update)}
-    holders = [{*_holders_spans(graph, update, suspect.report)} for suspect in suspects]
-    in_span = file_changes.in_spans(repository, promoted.union(*holders), {*suspect.paths for suspect in suspects})
+    undecided = []
+    for suspect, spans in zip(suspects, spans_per_suspect, strict=True):
+        allowed_diffs = [changes_by_span[span] for span in spans]
+        comparisons = []
+        for path in suspect.paths:
+            comparison = _Comparison(changes[path], allowed=[diff[path] for diff in allowed_diffs if path in diff])
+            if not comparison.ends_in_allowed_version():
+                comparisons.append(comparison)
+        undecided.append(_Undecided(suspect, comparisons))
+    return undecided
 
-    # A "model" is a change of the same path in one of those spans. A path passes if a model ends in the same version.
-    # For each suspect, keep the other paths with their models, whose digests are compared next.
-    models: list[dict[str, list[Change]]] = []
-    for suspect, spans in zip(suspects, holders, strict=True):
-        sources = [in_span[span] for span in promoted | spans]
-        by_path = {path: [source[path] for source in sources if path in source] for path in suspect.paths}
-        models.append({path: by_path[path] for path in by_path if not _has_version(by_path[path], changes[path])})
-    digests = file_changes.digests(repository, {*(changes[path], *one[path]) for one in models for path in one})
+
+def _compare_digests(repository: git.Access, undecided: Sequence[_Undecided]) -> list[Trespass]:
+    """Return the suspects with the paths whose digest is neither in the report nor that of an allowed change."""
+    all_comparisons = [*comparisons for _, comparisons in undecided]
+    all_changes = {*(change, *allowed) for change, allowed in all_comparisons}
+    digests = file_changes.digests(repository, all_changes)
 
     found = []
-    for suspect, by_path in zip(suspects, models, strict=True):
-        passing = {(file.version.path, file.digest) for file in suspect.report.all_files if file.digest}
-        passing.update((path, digests[model]) for path in by_path for model in by_path[path] if digests[model])
-        if paths := [path for path in by_path if (path, digests[changes[path]]) not in passing]:
-            found.append(suspect._replace(paths=paths))
+    for suspect, comparisons in undecided:
+        reported_digests = defaultdict[str, set[str]](set)
+        for file in suspect.report.all_files:
+            reported_digests[file.version.path].add(file.digest)
+        refused_paths = []
+        for change, allowed in comparisons:
+            path, digest = change.after.path, digests[change]
+            allowed_digests = reported_digests[path] | {digests[allowed_change] for allowed_change in allowed}
+            # A change without a patch, as of a binary file, has the digest ''. That proves nothing.
+            if not digest or digest not in allowed_digests:
+                refused_paths.append(path)
+        if refused_paths:
+            found.append(suspect._replace(paths=refused_paths))
     return found
 
 
-def _has_version(models: Collection[Change], change: Change) -> bool:
-    return any(model.after == change.after for model in models)
+def _without_merged_claims(repository: git.Access, update: Update, found: Sequence[Trespass]) -> list[Trespass]:
+    """Leave out each ``--until-merged`` claim whose work was merged before the update.
+
+    Such a claim is over, but it is still listed as long as no hub has fetched the merge.
+    """
+    until_merged = [trespass for trespass in found if trespass.claim.get("until_merged")]
+    merged_reports = arrival.merged(repository, [trespass.report for trespass in until_merged], update.branches)
+    over = [trespass for trespass in until_merged if trespass.report in merged_reports]
+    return [trespass for trespass in found if trespass not in over]
+
+
+def _compared_commits(update: Update, suspects: Sequence[Trespass]) -> set[str]:
+    """Return the commits that `_holders_spans` and `_long_lived_spans` ask about. A `CommitGraph` ignores ''."""
+    commits = {update.tip, update.new}
+    for name, trusted_after in update.long_lived.items():
+        commits |= {update.branches[name], trusted_after}
+    for suspect in suspects:
+        commits.add(update.branches.get(suspect.report.base, ""))
+        for branch in suspect.report.branches or ():
+            commits |= {branch.commit, update.branches.get(branch.name, "")}
+    return commits
 
 
 def _holders_spans(graph: CommitGraph, update: Update, report: WorkReport) -> Iterator[Span]:
-    """Yield the spans from where each reported branch leaves its base: to the reported commit, and to its tip.
-
-    The tip may have further commits, such as a reviewer's suggestion. It counts only if it contains the reported
-    commit.
-    """
+    """Yield the spans with the changes on the holder's reported branches, since they forked from their base."""
     base = update.branches.get(report.base, update.tip)
     for branch in report.branches or ():
         # Skip a merged commit. Somebody may reuse the branch's name for a new branch from the base. That branch would
         # contain the commit too, and its changes would pass as the holder's.
         if graph.contains(base, branch.commit):
             continue
-        for end in (branch.commit, update.branches.get(branch.name, "")):
-            if graph.contains(end, branch.commit) and (fork := graph.merge_base(base, end)):
-                yield fork, end
+        # The branch may have gained commits since the report, such as a reviewer's suggestion. They count too, as long
+        # as the branch still contains the reported commit.
+        branch_tip = update.branches.get(branch.name, "")
+        for end in (branch.commit, branch_tip):
+            if graph.contains(end, branch.commit) and (fork_point := graph.merge_base(base, end)):
+                yield fork_point, end
 
 
-def _promoted_spans(graph: CommitGraph, update: Update) -> Iterator[Span]:
-    """Yield the spans whose changes are on a long-lived branch already, and so may be "promoted" to another.
-
-    An example is a push of main to ``production``. The updated branch and main count with their present files. Any
-    long-lived branch also counts with what it has changed since it left the updated branch. Its other files do not
-    count: an old release branch has old versions of many files, and a push must not restore those.
-    """
+def _long_lived_spans(graph: CommitGraph, update: Update) -> Iterator[Span]:
+    """Yield the spans whose changes are already on a long-lived branch, as when main is pushed to ``production``."""
+    # A file may become what it already is on the updated branch, or on main.
     yield update.old, update.tip
     yield update.old, update.branches.get(update.main, update.tip)
-    for name, start in update.long_lived.items():
+    # Of any long-lived branch, allow what it has changed since it forked from the updated branch. Do not allow its
+    # other files: an old release branch has old versions of many files, and a push must not restore those.
+    for name, trusted_after in update.long_lived.items():
+        branch_tip = update.branches[name]
+        start = trusted_after or update.tip
+        whole_branch = graph.merge_base(start, branch_tip), branch_tip
         # The update may bring only the earlier commits of that branch, such as those up to a tag.
-        for heads in ([update.branches[name]], [update.branches[name], update.new]):
-            end, fork = graph.merge_base(*heads), graph.merge_base(start or update.tip, *heads)
+        part_in_update = graph.merge_base(start, branch_tip, update.new), graph.merge_base(branch_tip, update.new)
+        for fork_point, end in (whole_branch, part_in_update):
             # Skip commits that the updated branch contains already. Otherwise a forced push could go back to them.
-            if fork and not graph.contains(update.tip, end):
-                yield fork, end
+            if fork_point and not graph.contains(update.tip, end):
+                yield fork_point, end
 
 
 def verdict(found: Sequence[Trespass]) -> dict[str, Any]:
     """Return the JSON verdict on a change with these trespasses. The caller adds the hub's time as ``now``."""
     if not found:
         return {"verdict": "allow", "conflicts": []}
-    conflicts = []
-    for claim, _, paths in found[:MAX_NAMED_CONFLICTS]:
-        changed = {"changed": repo_paths.paths_to_wire(paths[:MAX_NAMED_CONFLICTS]), "changed_total": len(paths)}
-        conflicts.append({key: value for key, value in claim.items() if key not in ("granted_at", "report")} | changed)
+    conflicts = [_conflict(trespass) for trespass in found[:MAX_NAMED_CONFLICTS]]
     detail = "these commits change claimed files, and no holder has reported pushing that version"
     return {"verdict": "refuse", "conflicts": conflicts, "reason": "SCOPE_CONFLICT", "detail": detail}
+
+
+def _conflict(trespass: Trespass) -> dict[str, Any]:
+    """Return the JSON of the trespassed claim with its changed paths, without the fields that only checks need."""
+    conflict = {key: value for key, value in trespass.claim.items() if key not in ("granted_at", "report")}
+    conflict["changed"] = repo_paths.paths_to_wire(trespass.paths[:MAX_NAMED_CONFLICTS])
+    conflict["changed_total"] = len(trespass.paths)
+    return conflict

@@ -22,7 +22,10 @@ from synapse_git.protocol import tokens
 
 
 def read_claims(url: str, env: Mapping[str, str]) -> dict[str, Any]:
-    """Ask the owner for the explicit claims, with the read-only token in ``env``. Raises: UsageError, Refused."""
+    """Ask the owner for the claims that were taken with ``claim``. ``env`` has a read-only token.
+
+    Raises: UsageError, Refused.
+    """
     try:
         fingerprint, secret = tokens.read_token(env.get("SYNAPSE_TOKEN", "").strip())
     except ValueError:
@@ -50,12 +53,13 @@ def connect(url: str, fingerprint: bytes) -> ssl.SSLSocket:
         # Do not quote the text, which may be a token in the wrong place.
         detail = "the URL is no address of a hub. It is https://HOST:PORT, as the owner printed it"
         raise _refusal("INVALID_REQUEST", detail)
+    host, _ = address
     # Check neither the issuer nor the host name. The certificate is compared with the fingerprint below instead.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     try:
         with socket.create_connection(address, OWNER_DEADLINE_SECONDS) as plain:
-            connection = context.wrap_socket(plain, server_hostname=address[0])
+            connection = context.wrap_socket(plain, server_hostname=host)
     except (OSError, UnicodeError) as error:
         raise _refusal("OWNER_UNREACHABLE", _no_answer(url, error)) from error
     certificate = certificate_of(connection)
@@ -74,8 +78,11 @@ def _host_and_port(url: str) -> tuple[str, int] | None:
     """Return the host and port of ``https://HOST:PORT``, or None if ``url`` has any other form."""
     with suppress(ValueError):
         parts = urlsplit(url)
-        has_more = "@" in parts.netloc or parts.path.strip("/") or parts.query or parts.fragment
-        if parts.scheme == "https" and parts.hostname and parts.port and not has_more:
+        has_user = "@" in parts.netloc
+        has_more_after_port = parts.path.strip("/") or parts.query or parts.fragment
+        if parts.scheme != "https" or has_user or has_more_after_port:
+            return None
+        if parts.hostname and parts.port:
             return parts.hostname, parts.port
     return None
 
@@ -115,12 +122,7 @@ def reason_of(error: BaseException, url: str = "") -> str:
 
     ``url`` is the address to mention in the explanation.
     """
-    cause: BaseException | None = error
-    while cause is not None and not (isinstance(cause, OSError) and (cause.errno or isinstance(cause, TimeoutError))):
-        if isinstance(cause, BaseExceptionGroup):  # a host name with several addresses
-            cause = cause.exceptions[0]
-            continue
-        cause = cause.__cause__ or cause.__context__
+    cause = _system_error_behind(error)
     if url and isinstance(cause, ConnectionRefusedError):
         if urls.is_loopback(url):
             return f"{url} refused the connection; if that is a tunnel, it is down"
@@ -134,4 +136,20 @@ def reason_of(error: BaseException, url: str = "") -> str:
         return "no hub of a team answers there"
     if isinstance(cause, TimeoutError):
         return "no answer in time"
-    return (cause.strerror if isinstance(cause, OSError) else str(error)) or "the connection was closed"
+    message = cause.strerror if cause else str(error)
+    return message or "the connection was closed"
+
+
+def _system_error_behind(error: BaseException) -> OSError | None:
+    """Follow the chain of causes to the first timeout, or to the first `OSError` with an error number."""
+    cause: BaseException | None = error
+    while cause is not None:
+        if isinstance(cause, TimeoutError):
+            return cause
+        if isinstance(cause, OSError) and cause.errno:
+            return cause
+        if isinstance(cause, BaseExceptionGroup):  # a host name with several addresses
+            cause = cause.exceptions[0]
+            continue
+        cause = cause.__cause__ or cause.__context__
+    return None

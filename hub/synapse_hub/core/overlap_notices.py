@@ -4,7 +4,8 @@ Both claims are granted, since each worktree has its own files. But the two chan
 holders can divide the work best before either has begun. This module does no I/O.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from synapse_git.agents.agent_names import session_of
 from synapse_git.base import repo_paths, texts
@@ -12,32 +13,51 @@ from synapse_hub.core.claim import Claim, peer_of
 from synapse_hub.core.state import State
 
 
-def overlap_notices(state: State, granted: Claim) -> Iterator[tuple[str, str, str]]:
-    """Yield the recipient, subject and text of each notice about ``granted``, which is not in ``state`` yet.
+class OverlapNotice(NamedTuple):
+    recipient: str
+    subject: str
+    text: str
 
-    The earlier holder is told, and so are the parents of holders that are subagents. The new holder reads of the
-    overlap in the output of its command.
-    """
+
+def overlap_notices(state: State, granted: Claim) -> Iterator[OverlapNotice]:
+    """Yield the notices about the claim ``granted``, which is not in ``state`` yet."""
+    # This is true for a claim that was taken with `claim`, on named files or folders of one worktree.
     if not granted.reserves_files_in_worktree:
         return
-    before = state.claims.get(granted.key)
-    added = set(granted.scope()).difference(before.scope() if before else ())
-    # A principal is one user on one machine. A team's owner knows a member's agents as `MACHINE/NAME`.
-    machine = f"{peer_of(granted.principal)}/".lstrip("/")
+    # If the claim is renewed, only the paths that it gains are news.
+    before_renewal = state.claims.get(granted.key)
+    added_paths = set(granted.scope())
+    if before_renewal:
+        added_paths.difference_update(before_renewal.scope())
+    # A "principal" is one user on one machine.
     for key in sorted(state.by_principal.get(granted.principal, ())):
         other = state.live(key, granted.granted_at)
         if not other or not other.reserves_files_in_worktree:
             continue
-        first, second = other.owner.removeprefix(machine), granted.owner.removeprefix(machine)
         is_in_other_worktree = other.namespace == granted.namespace and other.worktree != granted.worktree
-        paths = repo_paths.common(added, other.scope())
-        if not (paths and is_in_other_worktree) or first == second:
-            continue
-        files = texts.few([*map(repo_paths.show, paths)])
-        text = (
-            f"two worktrees now have a claim on {files}, so the changes may conflict at the merge. "
-            f"One is by {first}{texts.quoted_note(other.note)}. "
-            f"The other is by {second}{texts.quoted_note(granted.note)}"
-        )
-        for reader in sorted({first, session_of(first), session_of(second)} - {second}):
-            yield machine + reader, f"overlap {first} {second} {files}", text
+        common_paths = repo_paths.common(added_paths, other.scope())
+        if is_in_other_worktree and common_paths:
+            yield from _notices(other, granted, common_paths)
+
+
+def _notices(earlier: Claim, granted: Claim, paths: Sequence[str]) -> Iterator[OverlapNotice]:
+    """Yield a notice for the earlier holder, and for the parent session of each holder that is a subagent."""
+    # A team's owner knows a member's agents as `MACHINE/NAME`. The readers are on that machine, so show only NAME.
+    machine = peer_of(granted.principal)
+    prefix = f"{machine}/" if machine else ""
+    earlier_holder = earlier.owner.removeprefix(prefix)
+    new_holder = granted.owner.removeprefix(prefix)
+    if earlier_holder == new_holder:
+        return
+    files = texts.few([repo_paths.show(path) for path in paths])
+    subject = f"overlap {earlier_holder} {new_holder} {files}"
+    text = (
+        f"two worktrees now have a claim on {files}, so the changes may conflict at the merge. "
+        f"One is by {earlier_holder}{texts.quoted_note(earlier.note)}. "
+        f"The other is by {new_holder}{texts.quoted_note(granted.note)}"
+    )
+    readers = {earlier_holder, session_of(earlier_holder), session_of(new_holder)}
+    # The new holder reads of the overlap in the output of its command.
+    readers.discard(new_holder)
+    for reader in sorted(readers):
+        yield OverlapNotice(prefix + reader, subject, text)

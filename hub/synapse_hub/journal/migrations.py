@@ -60,7 +60,9 @@ def current_export(path: str) -> Iterator[str]:
         ValueError: if the file begins like JSON, but is not an export, or was altered or cut short.
         OSError, StoreError, sqlite3.Error: if the file cannot be read, or the copy cannot be written.
     """
-    if not files.read(path, 64).removeprefix(codecs.BOM_UTF8).lstrip().startswith(b"{"):
+    start = files.read(path, 64).removeprefix(codecs.BOM_UTF8)
+    is_json = start.lstrip().startswith(b"{")
+    if not is_json:
         yield path
         return
     with tempfile.TemporaryDirectory(prefix="synapse-git-") as folder:
@@ -71,17 +73,18 @@ def current_export(path: str) -> Iterator[str]:
 def _convert(path: str, target: str) -> None:
     """Verify the checksum, but not the hash chain, and write ``target``. CRLF and a byte order mark are accepted."""
     lines = Path(path).read_bytes().removeprefix(codecs.BOM_UTF8).strip().splitlines()
-    marker = msgspec.json.decode(lines[0], type=_FormatHeader)
-    formats.check(path, marker.synapse_git_journal, _JSON_LINES_FORMAT)
+    header = msgspec.json.decode(lines[0], type=_FormatHeader)
+    formats.check(path, header.synapse_git_journal, _JSON_LINES_FORMAT)
 
     trailer = msgspec.json.decode(lines.pop(), type=_Trailer)
     if hashlib.sha256(b"\n".join(lines) + b"\n").hexdigest() != trailer.sha256:
         raise ValueError("it was altered or cut short")
 
+    # Besides the format, the header has the fields that today's exports keep in the table `exported`.
     mark = msgspec.json.decode(lines.pop(0), type=Mark)
-    has_base = bool(lines) and "digest" in msgspec.json.decode(lines[0], type=dict[str, msgspec.Raw])
+    has_snapshot = bool(lines) and _is_snapshot(lines[0])
     with closing(SqliteStore(target)) as store:
-        if has_base:
+        if has_snapshot:
             store.save_snapshot(_snapshot(lines.pop(0)))
         store.append([_record(line) for line in lines])
     with closing(sqlite3.connect(target, isolation_level=None)) as copy:
@@ -89,9 +92,14 @@ def _convert(path: str, target: str) -> None:
         copy.execute("INSERT INTO exported VALUES (?)", (msgspec.json.encode(mark).decode(),))
 
 
+def _is_snapshot(line: bytes) -> bool:
+    """Return true for a `_SnapshotLine`, and false for a `_RowLine`, which has no digest."""
+    return "digest" in msgspec.json.decode(line, type=dict[str, msgspec.Raw])
+
+
 def _snapshot(line: bytes) -> Snapshot:
-    base = msgspec.json.decode(line, type=_SnapshotLine)
-    return Snapshot(base.seq, bytes.fromhex(base.head), bytes.fromhex(base.digest), base.body.encode())
+    saved = msgspec.json.decode(line, type=_SnapshotLine)
+    return Snapshot(saved.seq, bytes.fromhex(saved.head), bytes.fromhex(saved.digest), saved.body.encode())
 
 
 def _record(line: bytes) -> Record:

@@ -5,7 +5,7 @@ A change may pass unchecked after `NoAnswer`, so only the failures that `uncheck
 Whatever this release does not understand is a refusal: a newer owner may have a new reason to stop the change.
 """
 
-from typing import Literal
+from typing import Any, Literal
 
 import msgspec
 
@@ -24,7 +24,10 @@ class OwnerAllowed(msgspec.Struct, frozen=True):
 
 
 class OwnerRefused(msgspec.Struct, frozen=True):
-    """The change must not be made, whatever ``ownerDown`` says. ``outcome`` is the verdict ``refuse``, or an error."""
+    """The change must not be made, even if changes may pass while the owner is down.
+
+    ``outcome`` is the verdict ``refuse``, or an error.
+    """
 
     outcome: Outcome
 
@@ -48,21 +51,32 @@ class _Verdict(msgspec.Struct):
 
 def of_reply(owner: str, question: Query, reply: Reply) -> OwnerAnswer:
     """Classify the owner's reply to ``question``. A refusal is reworded with this machine's names for the agents."""
-    document = reply.document
+    # A "dismissal" says that the owner no longer counts this machine as a member.
     if dismissal.is_dismissal(reply):
         return NoAnswer(dismissal.refusal(owner, question.namespace))
-    if reply.reason not in ("", "CONTESTED", *unchecked_changes.REASONS):
-        return _not_understood(owner, f"{document.get('detail')} ({reply.reason})")
-    if reply.reason:
-        document = document | refusals.of_change(owner, question.agent, question.action, document)
-        return of_refusal(Refusal(reply.reason, document["detail"], document.get("fix", "")))
+    is_error = bool(reply.reason)
+    if is_error:
+        return _of_error_reply(owner, question, reply)
     try:
-        verdict = msgspec.convert(document, _Verdict).verdict
+        verdict = msgspec.convert(reply.document, _Verdict).verdict
     except msgspec.ValidationError as error:
         return _not_understood(owner, str(error))
-    if verdict != "refuse":
-        return OwnerAllowed(Decided([], document))
-    return OwnerRefused(Decided([], document | refusals.of_change(owner, question.agent, question.action, document)))
+    if verdict == "refuse":
+        return OwnerRefused(Decided([], _reworded(owner, question, reply)))
+    return OwnerAllowed(Decided([], reply.document))
+
+
+def _of_error_reply(owner: str, question: Query, reply: Reply) -> OwnerRefused | NoAnswer:
+    is_known_reason = reply.reason == "CONTESTED" or reply.reason in unchecked_changes.REASONS
+    if not is_known_reason:
+        return _not_understood(owner, f"{reply.document.get('detail')} ({reply.reason})")
+    document = _reworded(owner, question, reply)
+    return of_refusal(Refusal(reply.reason, document["detail"], document.get("fix", "")))
+
+
+def _reworded(owner: str, question: Query, reply: Reply) -> dict[str, Any]:
+    """Return the reply's JSON, with texts that use this machine's names for the agents."""
+    return reply.document | refusals.of_change(owner, question.agent, question.action, reply.document)
 
 
 def of_error(owner: str, error: Unreachable) -> OwnerRefused | NoAnswer:

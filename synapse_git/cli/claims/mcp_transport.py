@@ -18,8 +18,13 @@ _TOO_LONG = ErrorData(code=INVALID_REQUEST, message=f"the line is too long. Send
 # A line that is too long is not parsed. But a client waits until an answer has its request's id, which stands before or
 # after `params`. So search this many bytes at each end of the line.
 _END_BYTES = 1024
+# A member such as `"method": "tools/call"`.
 _OTHER_MEMBER = rb'\s*"(?:jsonrpc|method)"\s*:\s*"[^"\\]*"\s*'
-_ID_MEMBER = rb'\s*"id"\s*:\s*(0|-?[1-9][0-9]*|"[ !#-\[\]-~]*")\s*'
+_JSON_INTEGER = rb"0|-?[1-9][0-9]*"
+# A string of printable ASCII, without `"` and `\`.
+_PLAIN_JSON_STRING = rb'"[ !#-\[\]-~]*"'
+_ID_MEMBER = rb'\s*"id"\s*:\s*(%b|%b)\s*' % (_JSON_INTEGER, _PLAIN_JSON_STRING)
+# These match `{"jsonrpc": "2.0", "id": 7,` and `, "id": 7, "jsonrpc": "2.0"}`.
 _ID_AT_START = re.compile(rb"\A\s*\{(?:%b,)*%b," % (_OTHER_MEMBER, _ID_MEMBER))
 _ID_AT_END = re.compile(rb",%b(?:,%b)*\}\s*\Z" % (_ID_MEMBER, _OTHER_MEMBER))
 

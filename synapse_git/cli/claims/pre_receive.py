@@ -11,8 +11,8 @@ claims.
 import os
 import re
 import sys
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
 
 from synapse_git.base import texts
 from synapse_git.base.constants import MAX_NAMED_CONFLICTS
@@ -24,9 +24,18 @@ from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.repo import ancestry, git, git_config, mainlines, refs, settings
 from synapse_git.repo.branch_refs import LOCAL
+from synapse_git.repo.mainlines import Mainlines
 lazy from synapse_git.client import owner_connection
 
-_INPUT_LINE = re.compile(r"([0-9a-f]{40,64}) ([0-9a-f]{40,64}) (.+)")
+_INPUT_LINE = re.compile(r"[0-9a-f]{40,64} [0-9a-f]{40,64} .+")
+
+
+class _PushedRef(NamedTuple):
+    """A line of the hook's input. ``old`` is all zeros for a new ref, and ``new`` for a deleted one."""
+
+    old: str
+    new: str
+    ref: str
 
 
 def check(context: Context, owner_url: str | None) -> int:
@@ -38,66 +47,97 @@ def check(context: Context, owner_url: str | None) -> int:
     # Anybody who may push can push a `refs/replace/` ref, which would make one commit look like another.
     repository = git.Access({**context.env, "LC_ALL": "C", "GIT_NO_REPLACE_OBJECTS": "1"}, ("-C", context.directory))
     git_dir = git.output(repository, "rev-parse", "--path-format=absolute", "--git-common-dir")
-    updates = dict(_long_lived_updates(repository, git_dir, os.fsdecode(sys.stdin.buffer.read())))
+    hook_input = os.fsdecode(sys.stdin.buffer.read())
+    updates = _long_lived_updates(repository, git_dir, hook_input)
     # A push that moves no long-lived branch asks no hub.
-    if refusal := updates and _refusal(repository, updates, _list_claims(context, git_dir, owner_url)):
-        context.answer(refusal, "\n".join(texts.refusal(refusal)))
-        return EXIT_REFUSED
+    if updates:
+        listing = _list_claims(context, git_dir, owner_url)
+        if refusal := _first_refusal(repository, updates, listing):
+            context.answer(refusal, "\n".join(texts.refusal(refusal)))
+            return EXIT_REFUSED
     if context.json:
         output.structure(recognition.verdict([]))
     return 0
 
 
-def _long_lived_updates(repository: git.Access, git_dir: str, hook_input: str) -> Iterator[tuple[str, Update]]:
-    """Yield the name and the move of each long-lived branch that the push creates or moves, but does not delete."""
-    # Clones take the server's HEAD for their main branch, whatever its name.
-    lines, default = mainlines.read(git_dir), refs.branch(git_dir)
-    # Git gives the hook at least one line. If there is none, another program has read them, and nothing may pass.
-    for line in git.lines(hook_input) or [""]:
-        if not (fields := _INPUT_LINE.fullmatch(line)):
-            raise UsageError("--pre-receive reads the input of Git's pre-receive hook: lines of OLD-ID NEW-ID REF")
-        old, new, ref = fields.groups()
-        # A push to a symbolic ref moves the branch that it leads to.
-        if ref in lines.refs:
-            ref = lines.refs[ref].leads_to or ref
-        branch = ref.removeprefix(LOCAL)
-        is_long_lived = ref.startswith(LOCAL) and (branch == default or lines.is_long_lived(branch))
-        if not (is_long_lived and new.strip("0")):
+def _long_lived_updates(repository: git.Access, git_dir: str, hook_input: str) -> dict[str, Update]:
+    """Return the update of each long-lived branch that the push creates or moves, by the branch's name."""
+    branches = mainlines.read(git_dir)
+    # Clones take the branch of the server's HEAD for their main branch, whatever its name.
+    default_branch = refs.branch(git_dir)
+    updates = {}
+    for pushed in _parse(hook_input):
+        ref = _resolve_symbolic(branches, pushed.ref)
+        if not ref.startswith(LOCAL) or _is_null(pushed.new):
             continue
-        # An old id of all zeros means a new branch. Once it exists, its changes may pass into main as those of a
-        # long-lived branch. So check them now, from its merge base with main. Without a merge base, nothing is checked.
-        if lines.main and not old.strip("0"):
-            old = ancestry.merge_base(repository, lines.main.published.commit, new)
-        if old.strip("0"):
-            update = Update.of(lines, LOCAL, branch, old, new)
-            yield branch, update._replace(main=default) if default in update.branches else update
+        branch = ref.removeprefix(LOCAL)
+        if branch != default_branch and not branches.is_long_lived(branch):
+            continue
+        if start := _start_of_change(repository, branches, pushed):
+            update = Update.of(branches, LOCAL, branch, start, pushed.new)
+            if default_branch in update.branches:
+                update = update._replace(main=default_branch)
+            updates[branch] = update
+    return updates
+
+
+def _parse(hook_input: str) -> list[_PushedRef]:
+    """Split the hook's input into its lines and fields. Raises: UsageError."""
+    lines = git.lines(hook_input)
+    # Git gives the hook at least one line. If there is none, another program has read them, and nothing may pass.
+    if not lines or not all(map(_INPUT_LINE.fullmatch, lines)):
+        raise UsageError("--pre-receive reads the input of Git's pre-receive hook: lines of OLD-ID NEW-ID REF")
+    return [_PushedRef(*line.split(" ", 2)) for line in lines]
+
+
+def _resolve_symbolic(branches: Mainlines, ref: str) -> str:
+    """Return the ref that a push to ``ref`` moves: the target of a symbolic ref, or else ``ref`` itself."""
+    existing = branches.refs.get(ref)
+    if existing and existing.leads_to:
+        return existing.leads_to
+    return ref
+
+
+def _start_of_change(repository: git.Access, branches: Mainlines, pushed: _PushedRef) -> str:
+    """Return the commit with which to compare the pushed commit, or '' if there is none, and nothing is checked."""
+    if not _is_null(pushed.old):
+        return pushed.old
+    # The push creates a long-lived branch. From then on, `recognition` would let that branch's changes into main. So
+    # check them now, from the branch's merge base with main.
+    if branches.main:
+        return ancestry.merge_base(repository, branches.main.published.commit, pushed.new)
+    return ""
+
+
+def _is_null(object_id: str) -> bool:
+    return not object_id.strip("0")
 
 
 def _list_claims(context: Context, git_dir: str, owner_url: str | None) -> Mapping[str, Any]:
-    """Return the team's claims as a hub's JSON: from the owner at ``owner_url``, or else from this machine's hub.
-
-    If the owner does not answer, this machine's hub gives the last known claims, unless ``synapse.guard.ownerDown`` is
-    ``refuse``.
-    """
+    """Return the team's claims as a hub's JSON: from the owner at ``owner_url``, or else from this machine's hub."""
     if owner_url:
         return owner_connection.read_claims(owner_url, context.env)
     values = git_config.cached(git_dir).settings
     if not (namespace := settings.NAMESPACE.get(values)):
         raise CheckoutError("the server's repository names no team. Run in it: git config synapse.namespace NAME")
+    # With `all`, the request fails if the owner does not answer. With `known`, it gives the last known claims.
     machines = "all" if settings.OWNER_DOWN.get(values) == "refuse" else "known"
     # A hub that is started now must not inherit the variables that point Git at the quarantine.
-    listing = hub_client.query(git.scrubbed(context.env), "/v2/claims", namespace=namespace, machines=machines).document
+    env_without_git = git.scrubbed(context.env)
+    listing = hub_client.query(env_without_git, "/v2/claims", namespace=namespace, machines=machines).document
     if not listing["is_current"]:
         output.message("warning: the team's owner is away, so this push is checked against the last known claims")
     return listing
 
 
-def _refusal(repository: git.Access, updates: Mapping[str, Update], listing: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the JSON verdict on the first update that a claim refuses. It is empty if all pass."""
+def _first_refusal(
+    repository: git.Access, updates: Mapping[str, Update], listing: Mapping[str, Any]
+) -> dict[str, Any] | None:
+    """Return the JSON verdict on the first update that a claim in ``listing`` refuses, or None if all pass."""
     for branch, update in updates.items():
         if found := recognition.trespasses(repository, update, listing["claims"]):
             return recognition.verdict(found) | _explanation(branch, found) | {"now": listing["now"]}
-    return {}
+    return None
 
 
 def _explanation(branch: str, found: Sequence[Trespass]) -> dict[str, str]:

@@ -19,7 +19,7 @@ class WantedFiles:
     nobody has ignored. Such a file is shown to an agent only if the agent names it.
 
     Args:
-        among: the changed files, as for `work_access.pathspecs`.
+        among: the files from which an exclusion in ``paths`` is subtracted. By default, all changed files.
         stat: no content is shown, only counts.
         commit: the files of this commit count as tracked too.
     """
@@ -36,9 +36,12 @@ class WantedFiles:
     ) -> None:
         self.pathspecs = work_access.pathspecs(context, work, paths, among=among)
         self._access = read_access.ReadAccess(context.env, work.tree.common_dir)
-        self._hides_secrets = not stat and not context.prompted_in and agent_names.by_agent(context.env)
+        # `prompted_in` is set if the user has typed the command at an agent's prompt.
+        is_run_by_agent = not context.prompted_in and agent_names.by_agent(context.env)
+        self._hides_secrets = is_run_by_agent and not stat
         # With an exclusion such as `:!a.py`, the pathspecs list all other files, which the caller has not named.
-        self._named = () if any(path.startswith(":") for path in paths) else self.pathspecs
+        has_pathspec_magic = any(path.startswith(":") for path in paths)
+        self._named = () if has_pathspec_magic else self.pathspecs
         self._commit = commit
         self._unreadable: set[str] = set()
         self._secret: set[str] = set()
@@ -73,5 +76,6 @@ class WantedFiles:
         if not is_named_like_secret(path):
             return False
         with_tree = [f"--with-tree={self._commit}"] if self._commit else []
-        # Git exits with 128 if the turn's checkout has been removed.
-        return not git.output(root, "ls-files", *with_tree, "--", f":(literal){path}", ok=(0, 128))
+        # The changes may be from a checkout that has since been removed. Git then exits with 128.
+        tracked = git.output(root, "ls-files", *with_tree, "--", f":(literal){path}", ok=(0, 128))
+        return not tracked

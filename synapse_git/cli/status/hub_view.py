@@ -1,13 +1,16 @@
 """Get the worktree rows and the "Needs you" items of `status` from the hub (the background server).
 
 The hub's "overview" has a row for each worktree, and an item for each thing that needs the user's attention. The hub
-reads branches only in repositories that have our Git hooks (the "guard"). For any other repository, this module reads
-the branches itself, and adds them. Start at `read`.
+reads branches only in repositories that have our Git hooks. For any other repository, this module reads the branches
+itself, and adds them. Start at `read`.
+
+A `Listed` is a worktree that is registered with the hub. The field ``worktree`` is the hub's id for it, and
+``repository`` is its common git dir, or '' if that is unknown. A worktree is ``gone`` if it is no longer at its root.
 """
 
 import os
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -31,7 +34,7 @@ from synapse_git.views.reader import Reader
 lazy from synapse_git.views import backlog, branch_states, needs_you
 
 # How long to wait for the overview. The hub runs Git for each repository, and counts the lines of each changed file.
-_PATIENCE_S = 12 * CLIENT_DEADLINE_SECONDS
+_OVERVIEW_TIMEOUT_S = 12 * CLIENT_DEADLINE_SECONDS
 
 
 class HubView(NamedTuple):
@@ -42,6 +45,13 @@ class HubView(NamedTuple):
     conflicts: Predicted
 
 
+class _RepositoryView(NamedTuple):
+    """One repository's rows by the roots of their worktrees, and its items by their ids."""
+
+    rows: dict[str, OverviewRow]
+    items: dict[str, ListedItem]
+
+
 def read(context: Context, shown: Sequence[Listed], here: Checkout | None) -> HubView:
     """Return the rows, items and predicted merge conflicts of the repositories that the worktrees ``shown`` belong to.
 
@@ -49,27 +59,40 @@ def read(context: Context, shown: Sequence[Listed], here: Checkout | None) -> Hu
     ``shown`` come first, in that order. Raises: Refused, HubUnreachable.
     """
     present = [listed for listed in shown if not listed.gone]
-    repositories = {listed.repository for listed in present} or ({here.outer.common_dir} if here else set())
-    # The hub counts uncommitted lines from its edit history, so bring that history up to date first.
-    has_history = {}
-    for repository in repositories - {""}:
-        own = [listed for listed in present if listed.repository == repository]
-        has_history[repository] = uncommitted.update_history(context, repository, own)
-    # This also makes the hub compare the worktrees again, so that its overview has no resolved conflicts.
-    conflicts = predicted_conflicts.of_repositories(context, repositories - {""})
-    view = _ask_hub(context, [listed.worktree for listed in present])
+    repositories = {listed.repository for listed in present}
+    if not present and here:
+        repositories = {here.outer.common_dir}
+    known_repositories = repositories - {""}
 
-    rows, items = [_of_gone(listed) for listed in shown if listed.gone], []
+    # The hub counts uncommitted lines from its edit history, so bring that history up to date first.
+    with_history = set()
+    for repository in known_repositories:
+        worktrees = [listed for listed in present if listed.repository == repository]
+        if uncommitted.update_history(context, repository, worktrees):
+            with_history.add(repository)
+    # This also makes the hub compare the worktrees again, so that its overview has no resolved conflicts.
+    conflicts = predicted_conflicts.of_repositories(context, known_repositories)
+    overview = _ask_hub(context, [listed.worktree for listed in present])
+
+    rows = [_row_for_gone(listed) for listed in shown if listed.gone]
+    items: list[ListedItem] = []
     for repository in sorted(repositories):
-        own_rows, own_items = _of_repository(context, view, repository, present)
-        if repository not in conflicts and any(row.head for row in own_rows):
-            command = f"synapse-git -C {texts.shell(os_paths.from_wire(own_rows[0].root))} conflicts"
-            output.message(f"note: the hub has not checked for conflicts yet. Run: {command}")
-        own_rows = uncommitted.completed(own_rows, has_history=has_history.get(repository, False))
-        # A deleted worktree that Git still lists is shown only if it has unmerged commits.
-        rows += [row for row in own_rows if row.ahead or not row.gone]
-        items += own_items
+        view = _view_of_repository(context, overview, repository, present)
+        repository_rows = list(view.rows.values())
+        if repository not in conflicts:
+            _note_unchecked_conflicts(repository_rows)
+        counted_rows = uncommitted.with_file_counts(repository_rows, has_history=repository in with_history)
+        # A deleted worktree that Git still lists is shown only if its branch is ahead of its base.
+        rows += [row for row in counted_rows if row.ahead or not row.gone]
+        items += view.items.values()
     return HubView(_in_order(rows, shown), by_urgency(items), conflicts)
+
+
+def _note_unchecked_conflicts(rows: Sequence[OverviewRow]) -> None:
+    has_commits = any(row.head for row in rows)
+    if has_commits:
+        command = f"synapse-git -C {texts.shell(os_paths.from_wire(rows[0].root))} conflicts"
+        output.message(f"note: the hub has not checked for conflicts yet. Run: {command}")
 
 
 def _ask_hub(context: Context, worktrees: Sequence[str]) -> OverviewData:
@@ -78,40 +101,57 @@ def _ask_hub(context: Context, worktrees: Sequence[str]) -> OverviewData:
         ("Synapse-Agent", texts.percent_encoded(hub_client.Asker.agent)),
         ("Synapse-Worktrees", " ".join(map(texts.percent_encoded, worktrees))),
     ]
-    deadline = time.monotonic() + _PATIENCE_S
+    deadline = time.monotonic() + _OVERVIEW_TIMEOUT_S
     with hub_client.connect(context.hub, deadline=deadline, start_deadline=deadline) as connection:
         answer = hub_client.require_success(connection.ask("GET", "/v2/overview", headers), context.hub)
     return decode(answer.document, OverviewData)
 
 
-def _of_repository(
-    context: Context, view: OverviewData, repository: str, present: Sequence[Listed]
-) -> tuple[list[OverviewRow], list[ListedItem]]:
-    """Return one repository's part of ``view``. Add its branches and their items if the hub has not read them."""
-    rows, ids = {}, {os_paths.from_wire(listed.root): listed.worktree for listed in present}
-    for row in view.worktrees:
-        # An id that begins with `dir:` stands for a worktree that only Git lists.
-        if row.repository == repository and (row.worktree in ids.values() or row.worktree.startswith("dir:")):
+def _view_of_repository(
+    context: Context, overview: OverviewData, repository: str, present: Sequence[Listed]
+) -> _RepositoryView:
+    """Return one repository's part of ``overview``. Add its branches and their items if the hub has not read them."""
+    ids_by_root = {os_paths.from_wire(listed.root): listed.worktree for listed in present}
+    rows = {}
+    for row in overview.worktrees:
+        is_requested = row.worktree in ids_by_root.values()
+        # For a worktree that Git lists, but that is not registered, the hub makes up an id that begins with `dir:`.
+        is_unregistered = row.worktree.startswith("dir:")
+        if row.repository == repository and (is_requested or is_unregistered):
             rows[os_paths.from_wire(row.root)] = row
-    # If the hub does not know the repository, it lists colleagues' messages under ''.
-    own_items = (item for item in view.needs_you if item.repository in (repository, ""))
-    items = {item.id: structs.replace(item, repository=repository) for item in own_items}
-    # The hub has not read the branches if it has sent no row, or if the repository lacks our Git hooks.
-    if repository and not (rows and layout.has_guard(repository)):
-        states, reader = {}, Reader.of(context)
-        with suppress(CheckoutError):  # then the worktrees are shown without their commits
-            states = branch_states.read(repository)
-        # Find the items here: `backlog` reads what the hub has stored, and `needs_you` makes items of that and the
-        # branches.
-        stored = backlog.read(context.hub, repository, reader, lambda: states)
-        found = needs_you.find(context.hub, dict.fromkeys(states, repository), stored, {}, reader, ())
-        items |= {item.key: item.listed("") for item in found}
-        for root, state in states.items():
-            row = rows.get(root) or _empty_row(ids.get(root, ""), root, repository)
-            row = structs.replace(row, agents=[needs_you.with_needs(agent, found, root) for agent in row.agents])
-            has_losses = any(item.kind is Kind.LOSS and item.root == root for item in found)
-            rows[root] = worktree_rows.with_branch(row, state, conflicts=(), losses=has_losses)
-    return [*rows.values()], [*items.values()]
+    items = {}
+    for item in overview.needs_you:
+        # If the hub does not know the repository, it lists colleagues' messages under ''.
+        if item.repository in (repository, ""):
+            items[item.id] = structs.replace(item, repository=repository)
+    view = _RepositoryView(rows, items)
+    if not repository:
+        return view
+    hub_has_read_branches = bool(rows) and layout.has_guard(repository)  # the "guard" is our Git hooks
+    return view if hub_has_read_branches else _with_branches(context, view, repository, ids_by_root)
+
+
+def _with_branches(
+    context: Context, view: _RepositoryView, repository: str, ids_by_root: Mapping[str, str]
+) -> _RepositoryView:
+    """Read the branch of each worktree that Git lists, and add the branches and their items to ``view``."""
+    reader = Reader.of(context)  # decides whether the texts call the user "you" or "the user"
+    branches_by_root = {}
+    with suppress(CheckoutError):  # then the worktrees are shown without their commits
+        branches_by_root = branch_states.read(repository)
+    stored_items = backlog.read(context.hub, repository, reader, known=lambda: branches_by_root)
+    repositories_by_root = dict.fromkeys(branches_by_root, repository)
+    found = needs_you.find(context.hub, repositories_by_root, stored_items, conflicts={}, reader=reader, waits=())
+
+    items = view.items | {item.key: item.listed(worktree="") for item in found}
+    rows = dict(view.rows)
+    for root, branch in branches_by_root.items():
+        row = rows.get(root) or _empty_row(ids_by_root.get(root, ""), root, repository)
+        agents = [needs_you.with_needs(agent, found, root) for agent in row.agents]
+        row = structs.replace(row, agents=agents)
+        has_losses = any(item.kind is Kind.LOSS and item.root == root for item in found)
+        rows[root] = worktree_rows.with_branch(row, branch, conflicts=(), losses=has_losses)
+    return _RepositoryView(rows, items)
 
 
 def _empty_row(worktree: str, root: str, repository: str) -> OverviewRow:
@@ -122,7 +162,7 @@ def _empty_row(worktree: str, root: str, repository: str) -> OverviewRow:
     )
 
 
-def _of_gone(listed: Listed) -> OverviewRow:
+def _row_for_gone(listed: Listed) -> OverviewRow:
     """Return a row for a worktree that the hub knows, but that is no longer at its root directory."""
     return OverviewRow(worktree=listed.worktree, root=listed.root, name="", branch=listed.branch, gone=True)
 

@@ -23,26 +23,36 @@ def without_texts(overview: Overview, here: Checkout | None) -> Overview:
     scope = overview.scope
 
     def is_own(repository: str) -> bool:
-        return bool(scope.here or (here and os.path.realpath(repository) == os.path.realpath(here.outer.common_dir)))
+        shows_only_this_repository = bool(scope.here)
+        if shows_only_this_repository:
+            return True
+        return here is not None and os.path.realpath(repository) == os.path.realpath(here.outer.common_dir)
 
     def cleaned(claims: list[Claim]) -> list[Claim]:
         return [claim if may_read(claim, scope) else claim_without_texts(claim) for claim in claims]
 
+    hosts = overview.hosts
+    if hosts:
+        hosts = [host | {"claims": cleaned(host["claims"])} for host in hosts]
     return overview._replace(
         rows=[row if is_own(row.repository) else _row_without_texts(row) for row in overview.rows],
         items=[item if is_own(item.repository) else replace(item, detail="") for item in overview.items],
         claims=cleaned(overview.claims),
         colleagues_claims=cleaned(overview.colleagues_claims),
-        hosts=overview.hosts and [host | {"claims": cleaned(host["claims"])} for host in overview.hosts],
+        hosts=hosts,
         machines=[_machine_without_prompts(machine, scope) for machine in overview.machines],
     )
 
 
 def may_read(claim: Claim, scope: StatusScope) -> bool:
     """Return true if an agent that works in ``scope`` may read what was written about ``claim``."""
-    is_own = claim["namespace"] == scope.namespace or claim.get("origin", claim["worktree"]) in scope.worktree_ids
-    # The notes of `with` and `land` are our own words, which name only a program or a branch.
-    return is_own or ClaimKind.of(claim["task_id"]) in (ClaimKind.COMMAND, ClaimKind.LANDING)
+    is_in_same_project = claim["namespace"] == scope.namespace
+    # A claim on all worktrees or on a name has an `origin`: the id of the worktree in which it was taken.
+    taken_in = claim.get("origin", claim["worktree"])
+    if is_in_same_project or taken_in in scope.worktree_ids:
+        return True
+    # The commands `with` and `land` write their claims' notes themselves, and name only a program or a branch.
+    return ClaimKind.of(claim["task_id"]) in (ClaimKind.COMMAND, ClaimKind.LANDING)
 
 
 def claim_without_texts(claim: Claim) -> Claim:

@@ -1,7 +1,8 @@
 """Make sure that `status` counts the uncommitted changes as they are now.
 
-The hub (the background server) counts lines from the edit history, so that history is brought up to date first. Where
-there is no usable history, Git supplies only the number of changed files.
+The hub (the background server) counts lines from the "edit history", its record of who wrote each uncommitted line. So
+`update_history` brings that history up to date first. Where there is no usable history, `with_file_counts` asks Git,
+which supplies only the number of changed files.
 """
 
 from collections.abc import Sequence
@@ -27,31 +28,37 @@ lazy from synapse_git.repo import uncommitted
 
 # How long to wait for the hub to update the history of a repository with several worktrees. The hub itself gives up on
 # a slow worktree sooner than this.
-_SYNC_PATIENCE_S = 3.0
+_SYNC_TIMEOUT_S = 3.0
 
 
 def update_history(context: Context, repository: str, worktrees: Sequence[Listed]) -> bool:
     """Bring the repository's edit history up to date. ``worktrees`` are those of its worktrees that the hub knows.
 
-    Return false if there is no usable history. One that is out of date and has no uncommitted work by an agent is not
-    worth updating.
+    Return true if the history can be used to count lines.
     """
     folder = location.folder(context.env, repository)
     if not location.exists(folder):
         return False
     try:
-        # If the hub is not recording, update the history here. That could attribute an agent's changes to the user, so
-        # it must not happen while an agent may be in a tool call.
-        if _sync_with_hub(context, repository, worktrees) or any(listed.agents for listed in worktrees):
+        if _sync_with_hub(context, repository, worktrees):
             return True
-        with closing(Store(folder)) as store:
-            if not any(writer.agents for writer in upkeep.writers_with_work(store)):
-                return False
-            Archive(store, repository).catch_up()
+        # The hub is not recording, so this process has to update the history. That could attribute an agent's changes
+        # to the user, so it must not happen while an agent may be in a tool call. Use the history as it is then.
+        if any(listed.agents for listed in worktrees):
+            return True
+        return _update_without_hub(folder, repository)
     except SynapseError as error:
         output.message(f"note: uncommitted lines cannot be counted: {error}")
         return False
-    return True
+
+
+def _update_without_hub(folder: str, repository: str) -> bool:
+    """Update the history in ``folder``, and return true. Skip that if no agent has uncommitted work in it."""
+    with closing(Store(folder)) as store:
+        has_agents_work = any(writer.agents for writer in upkeep.writers_with_work(store))
+        if has_agents_work:
+            Archive(store, repository).catch_up()
+        return has_agents_work
 
 
 def _sync_with_hub(context: Context, repository: str, worktrees: Sequence[Listed]) -> bool:
@@ -59,11 +66,12 @@ def _sync_with_hub(context: Context, repository: str, worktrees: Sequence[Listed
 
     If the hub records any one worktree of the repository, it updates the history of all of them.
     """
-    patience_s = _SYNC_PATIENCE_S if len(checkout.all_git_dirs(repository)) > 1 else CLIENT_DEADLINE_SECONDS
+    has_several_worktrees = len(checkout.all_git_dirs(repository)) > 1
+    timeout_s = _SYNC_TIMEOUT_S if has_several_worktrees else CLIENT_DEADLINE_SECONDS
     for listed in worktrees:
         try:
             target = f"/v2/history?root={texts.percent_encoded(repo_paths.from_wire(listed.root))}"
-            answer = hub_client.ask_running(context.hub, target, patience_s)
+            answer = hub_client.ask_running(context.hub, target, timeout_s)
         except HubUnreachable:
             output.message("note: recording is slow just now, so the latest changes may be missing")
             return True
@@ -72,25 +80,38 @@ def _sync_with_hub(context: Context, repository: str, worktrees: Sequence[Listed
     return False
 
 
-def completed(rows: Sequence[OverviewRow], *, has_history: bool) -> list[OverviewRow]:
-    """Return one repository's rows, with Git's count of changed files where the edit history has none.
+def with_file_counts(rows: Sequence[OverviewRow], *, has_history: bool) -> list[OverviewRow]:
+    """Return one repository's rows, with Git's count of changed files for each worktree that the history lacks."""
+    if has_history:
+        for problem in {row.problem for row in rows if row.problem}:
+            output.message(f"note: uncommitted lines cannot be counted: {problem}")
+    roots_to_count = set()
+    for row in rows:
+        is_in_history = has_history and not row.unrecorded
+        if not is_in_history and not row.gone:
+            roots_to_count.add(os_paths.from_wire(row.root))
+    # The changes in a repository's only worktree are not counted.
+    counts = dict.fromkeys(roots_to_count, 0)
+    if len(rows) > 1:
+        # This gives up on a slow worktree, whose root is then missing from the result.
+        counts = side_by_side.read_each(roots_to_count, _count_files)
 
-    No agent works in such a worktree, so all changes count as the user's. Those in a repository's only worktree are
-    not counted.
-    """
-    for problem in {row.problem for row in rows if has_history} - {""}:
-        output.message(f"note: uncommitted lines cannot be counted: {problem}")
-    unrecorded = {os_paths.from_wire(row.root) for row in rows if not row.gone and (row.unrecorded or not has_history)}
-    counts = side_by_side.read_each(unrecorded, _count_files) if len(rows) > 1 else dict.fromkeys(unrecorded, 0)
+    counted_rows = []
+    for row in rows:
+        root = os_paths.from_wire(row.root)
+        counted_rows.append(_with_users_files(row, root, counts.get(root)) if root in roots_to_count else row)
+    return counted_rows
 
-    def counted(row: OverviewRow, root: str) -> OverviewRow:
-        agents = [agent for agent in row.agents if agent.name != "you"]
-        if counts.get(root):
-            agents.append(Agent(name="you", work=Work(counts[root])))
-        is_dormant = not agents and unused_worktrees.is_unused(checkout.at(root))
-        return structs.replace(row, agents=agents, dormant=is_dormant, slow=root not in counts)
 
-    return [counted(row, root) if (root := os_paths.from_wire(row.root)) in unrecorded else row for row in rows]
+def _with_users_files(row: OverviewRow, root: str, file_count: int | None) -> OverviewRow:
+    """Return ``row`` with ``file_count`` changed files as the user's work. None means that counting was too slow."""
+    # No agent works in a worktree without a history, so all changes are the user's. The row lists the user among its
+    # agents, under the name "you".
+    agents = [agent for agent in row.agents if agent.name != "you"]
+    if file_count:
+        agents.append(Agent(name="you", work=Work(file_count)))
+    is_dormant = not agents and unused_worktrees.is_unused(checkout.at(root))
+    return structs.replace(row, agents=agents, dormant=is_dormant, slow=file_count is None)
 
 
 def _count_files(root: str) -> int:

@@ -15,32 +15,38 @@ from synapse_hub.guard.line_authors.checkouts import Checkouts
 
 
 def spelled(checkouts: Checkouts, state: State, command: TakeClaim) -> tuple[str, ...]:
-    """Return the paths of ``command`` as `typed_paths.claimable` spells them. This reads the disk.
+    """Return the paths of ``command`` as the `claim` command would have sent them. This reads the disk.
 
-    Without a guarded checkout to look at, return them unchanged. Raises: InvalidScope.
+    Without a checkout that has our Git hooks, return them unchanged. Raises: InvalidScope.
     """
-    root = _guarded_root(state, command)
-    # Claims of the other kinds come only from our own commands.
+    requested = command.paths or ()
+    root = _root_with_hooks(state, command)
+    # An "explicit" claim is the kind that `claim` takes. Claims of the other kinds come only from our own commands.
     if not root or ClaimKind.of(command.task_id) is not ClaimKind.EXPLICIT:
-        return command.paths or ()
-    paths = [os.fsdecode(repo_paths.to_bytes(path)) for path in command.paths or ()]
+        return requested
+    paths = [os.fsdecode(repo_paths.to_bytes(path)) for path in requested]
     try:
-        return repo_paths.declare(typed_paths.claimable(checkouts.at(root), "claim", paths, root))
-    except AnotherHub:  # no commit there is checked against this hub's claims
-        return command.paths or ()
+        claimable = typed_paths.claimable(checkouts.at(root), "claim", paths, root)
+        return repo_paths.declare(claimable)
+    except AnotherHub:  # the checkout uses another hub, so no commit there is checked against this hub's claims
+        return requested
     except (CheckoutError, UsageError) as error:
         raise InvalidScope(str(error)) from None
 
 
-def _guarded_root(state: State, command: TakeClaim) -> str:
-    """Return the root of the claim's checkout, or '' if the guard is not installed there.
+def _root_with_hooks(state: State, command: TakeClaim) -> str:
+    """Return the root of the claim's checkout, or '' if our Git hooks (the "guard") are not installed there.
 
-    The hub does not run Git in a checkout without the guard.
+    The hub does not run Git in a checkout without those hooks.
     """
-    if entry := state.worktrees.get(command.worktree or command.origin):
-        entries = [entry]
+    # A claim on all worktrees names no `worktree`. Its `origin` is the worktree in which it was requested.
+    if own_worktree := state.worktrees.get(command.worktree or command.origin):
+        candidates = [own_worktree]
     else:
-        # Any checkout of the project serves for a shared claim, and for a renewal that leaves out its worktree.
-        entries = [entry for entry in state.worktrees.values() if entry.namespace == command.namespace]
-    roots = (os_paths.from_wire(entry.root) for entry in entries)
-    return next((root for root in roots if layout.guarded_root(root) == root), "")
+        # The request names no known worktree, as a renewal may not. Any checkout of the project will do.
+        candidates = [worktree for worktree in state.worktrees.values() if worktree.namespace == command.namespace]
+    for worktree in candidates:
+        root = os_paths.from_wire(worktree.root)
+        if layout.guarded_root(root) == root:
+            return root
+    return ""

@@ -17,18 +17,29 @@ from synapse_hub.service.services import Services
 
 
 def inheritable(services: Services, sessions: Sessions, agent: str, here: Checkout) -> list[Claim]:
-    """List the claims that count in ``here``, have work on its branch, and whose session ended before the agent's."""
+    """List the ``--until-merged`` claims that the agent may inherit in the checkout ``here``."""
+    session = sessions.actors.get(session_of(agent))
+    if not session:
+        return []
     found = []
-    for key, branches in services.merges.branches().items():
+    for key, work_branches in services.merges.branches().items():
         claim = services.claims.state().live(key, services.hub.now())
-        session = sessions.actors.get(session_of(agent))
-        if not session or not claim or not claim.until_merged or claim.revoked:
+        if not claim or not claim.until_merged or claim.revoked:
             continue
-        counts_here = claim.namespace == here.namespace() and claim.worktree in ("", here.tree())
-        is_on_its_branch = counts_here and checkout.branch(here.outer.git_dir) in branches
-        if is_on_its_branch and sessions.actors.has_preceded(session_of(claim.owner), session):
+        if not _applies_in(here, claim):
+            continue
+        # In a submodule, `outer` is the superproject.
+        if checkout.branch(here.outer.git_dir) not in work_branches:
+            continue
+        holder_ended_before_session_began = sessions.actors.has_preceded(session_of(claim.owner), session)
+        if holder_ended_before_session_began:
             found.append(claim)
     return found
+
+
+def _applies_in(here: Checkout, claim: Claim) -> bool:
+    """Return true if the claim is on this worktree, or on all worktrees (''), of this checkout's project."""
+    return claim.namespace == here.namespace() and claim.worktree in ("", here.tree())
 
 
 def inherit(
@@ -40,9 +51,19 @@ def inherit(
     """
     heir = session_of(agent)
     for claim in inheritable(services, sessions, agent, here):
-        if any(map(Paths(claim.scope()).touch, comparable(claim.worktree, [*paths]))):
-            loop.wait(services.claims.hand_over(claim, heir))
-            # The handoff is refused if the ended session has another claim on the same files.
-            if any(held.key == claim.key for held in services.claims.owned(heir)):
-                for pass_lines in services.on_handoff:
-                    pass_lines(claim, heir)
+        if not _overlaps(claim, paths):
+            continue
+        loop.wait(services.claims.hand_over(claim, heir))
+        # The handoff is refused if the ended session has another claim on the same files.
+        was_handed_over = any(held.key == claim.key for held in services.claims.owned(heir))
+        if was_handed_over:
+            for pass_on_lines in services.on_handoff:
+                pass_on_lines(claim, heir)
+
+
+def _overlaps(claim: Claim, paths: Collection[str]) -> bool:
+    """Return true if one of ``paths`` is a claimed path, is inside one, or is a folder above one."""
+    claimed = Paths(claim.scope())
+    # A claim on all worktrees is compared regardless of case and accents.
+    wanted = comparable(claim.worktree, list(paths))
+    return any(claimed.touch(path) for path in wanted)

@@ -1,4 +1,4 @@
-"""Let an explicit claim follow a rename that its holder has committed. Start at `follow_renames`.
+"""Let a claim that was taken with ``claim`` follow a rename that its holder has committed. Start at `follow_renames`.
 
 The claim gets the new name and keeps the old one, which other branches still have. Git decides what is a rename.
 """
@@ -25,10 +25,12 @@ _LIST_RENAMES = ("diff-tree", "-r", "-z", "--find-renames", "--diff-filter=R", "
 def follow_renames(
     services: Services, loop: EventLoop, here: Checkout, moves: Sequence[ReflogMove], commit: Ending
 ) -> None:
-    """Add the new names to the claims whose files the commits among ``moves`` have renamed. Raises: CheckoutError."""
+    """Add the new names to the claims whose files were renamed by a commit among the ``moves`` of HEAD.
+
+    ``commit`` says who has committed which files. Raises: CheckoutError.
+    """
     for move in moves:
-        # A merge brings in other people's renames. The first commit has nothing to rename.
-        if not move.commits or move.action.merges or not move.old.strip("0"):
+        if not _may_have_own_renames(move):
             continue
         for claim in _committers_claims(services, here, commit):
             if paths := _new_names(here, claim, move):
@@ -36,17 +38,31 @@ def follow_renames(
                     loop.wait(claim_work.add_renamed(services, claim, paths, here.tree()))
 
 
+def _may_have_own_renames(move: ReflogMove) -> bool:
+    has_created_commit = move.commits
+    is_first_commit = not move.old.strip("0")
+    # A merge brings in other people's renames.
+    return has_created_commit and not move.action.merges and not is_first_commit
+
+
 def _committers_claims(services: Services, here: Checkout, commit: Ending) -> list[Claim]:
-    """List the explicit claims on the committed files, unless their holders are not behind the commit."""
+    """List the claims on the committed files whose holder may have made the commit."""
     claims = services.claims
-    project_wide = [claim for claim in claims.project_wide() if claim.tree == (here.namespace(), "")]
+    on_all_worktrees = [claim for claim in claims.project_wide() if claim.tree == (here.namespace(), "")]
+    on_this_worktree = claims.state().live_in(("", here.tree()), services.hub.now())
     found = []
-    for claim in (*claims.state().live_in(("", here.tree()), services.hub.now()), *project_wide):
-        # The user commits for its agents. The committer is unknown if no hook has run.
-        is_holders = commit.by_user or not commit.agent or related(commit.agent, claim.owner)
-        if is_holders and claim.kind is ClaimKind.EXPLICIT and claim.covered(commit.files):
+    for claim in (*on_this_worktree, *on_all_worktrees):
+        if _may_be_by_holder(commit, claim) and claim.kind is ClaimKind.EXPLICIT and claim.covered(commit.files):
             found.append(claim)
     return found
+
+
+def _may_be_by_holder(commit: Ending, claim: Claim) -> bool:
+    # The user commits on behalf of the agents. If no hook has run, the committer is unknown.
+    if commit.by_user or not commit.agent:
+        return True
+    # Two agents are "related" if they are the same, or if one is a subagent of the other.
+    return related(commit.agent, claim.owner)
 
 
 def _new_names(here: Checkout, claim: Claim, move: ReflogMove) -> set[str]:
@@ -58,12 +74,19 @@ def _new_names(here: Checkout, claim: Claim, move: ReflogMove) -> set[str]:
 
     @cache
     def is_folder_renamed(old: str, new: str) -> bool:
-        return is_claimed(old) and not _has(here, move.new, old) and not _has(here, move.old, new)
+        if not is_claimed(old):
+            return False
+        old_name_is_gone = not _has(here, move.new, old)
+        return old_name_is_gone and not _has(here, move.old, new)
 
     # Git prints three fields for each rename: the status, the old path and the new path.
     fields = git.output(here.root, *_LIST_RENAMES, move.old, move.new).split("\0")
-    renames = [(old, new) for old, new in zip(fields[1::3], fields[2::3], strict=True) if is_claimed(old)]
-    return {here.spell(_topmost(old, new, is_folder_renamed)) for old, new in renames if not is_claimed(new)}
+    old_paths, new_paths = fields[1::3], fields[2::3]
+    names = set()
+    for old, new in zip(old_paths, new_paths, strict=True):
+        if is_claimed(old) and not is_claimed(new):
+            names.add(here.spell(_topmost(old, new, is_folder_renamed)))
+    return names
 
 
 def _topmost(old: str, new: str, is_folder_renamed: Callable[[str, str], bool]) -> str:
@@ -74,7 +97,8 @@ def _topmost(old: str, new: str, is_folder_renamed: Callable[[str, str], bool]) 
     """
     old_folder, old_name = posixpath.split(old)
     new_folder, new_name = posixpath.split(new)
-    if old_name == new_name and old_folder and new_folder and is_folder_renamed(old_folder, new_folder):
+    may_have_moved_with_folder = old_name == new_name and old_folder and new_folder
+    if may_have_moved_with_folder and is_folder_renamed(old_folder, new_folder):
         return _topmost(old_folder, new_folder, is_folder_renamed)
     return new
 

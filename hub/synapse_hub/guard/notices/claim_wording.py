@@ -18,11 +18,13 @@ _MAX_NOTE_CHARACTERS = 200
 def describe(claims: Sequence[Claim], paths: Sequence[str], now: float) -> list[str]:
     """Return lines about one holder's claims: its name, the ``paths``, how long it may hold them, and its notes.
 
-    ``now`` is the time by the hub's lease clock. A note is somebody else's text, so it is quoted on a line of its own.
+    ``now`` is the time by the clock on which the hub measures claims, which differs from the wall clock. A note is
+    somebody else's text, so it is quoted on a line of its own.
     """
     longest = max(claims, key=lambda claim: claim.lease_expires_at)
     files = texts.few([*map(repo_paths.show, dict.fromkeys(paths))], _MAX_PATHS)
-    lifetime = texts.lifetime(longest.document(), time.time() - now)
+    wall_clock_ahead_s = time.time() - now
+    lifetime = texts.lifetime(longest.document(), wall_clock_ahead_s)
     if len(claims) > 1:
         lifetime = f"the longest claim lasts {lifetime}"
     lines = [f"  {texts.safe(longest.owner)}: {files} ({lifetime})"]
@@ -35,15 +37,18 @@ def describe(claims: Sequence[Claim], paths: Sequence[str], now: float) -> list[
 def how_to_wait(sessions: Sessions, agent: str, here: Checkout, files: Sequence[str]) -> str:
     """Return the advice to wait for ``files``, which ends with the command.
 
-    The hook of an agent that can be woken permits that command without asking the user. ``files`` is empty if only the
-    agent knows which files it needs. It then gets a pattern, which must not look like a command that it can paste.
+    ``files`` is empty if only the agent knows which files it needs. The agent then gets a pattern, which must not look
+    like a command that it can paste.
     """
     wait = PrintedWait(here.outer.root, tuple(files) or ("FILE",), reserves_for=agent)
-    if not sessions.is_woken(agent):
-        if files:
-            return background_waits.short_advice(wait.operands)
-        return f"Do your other work first, or wait with `check --wait 100s {wait.operands}` of `synapse-git`."
-    if files:
+    # Some agents are woken when a command in their background ends. Our hook lets such an agent run the wait there
+    # without asking the user. Any other agent has to wait in the foreground, and so only briefly.
+    can_wait_in_background = sessions.is_woken(agent)
+    if files and can_wait_in_background:
         return background_waits.advice(wait.command)
-    pattern = f"`synapse-git` with the arguments `{wait.command.removeprefix('synapse-git ')}`"
-    return background_waits.advice(f"{pattern}. Replace only FILE, by the paths that you need.")
+    if files:
+        return background_waits.short_advice(wait.operands)
+    if can_wait_in_background:
+        pattern = f"`synapse-git` with the arguments `{wait.command.removeprefix('synapse-git ')}`"
+        return background_waits.advice(f"{pattern}. Replace only FILE, by the paths that you need.")
+    return f"Do your other work first, or wait with `check --wait 100s {wait.operands}` of `synapse-git`."

@@ -16,14 +16,12 @@ def items(unread: Iterable[Message], clock_ahead: float, repository: str) -> lis
 
     Args:
         unread: the messages, oldest first.
-        clock_ahead: converts their times from the hub's lease clock to the wall clock.
+        clock_ahead: the seconds to add to a message's time, which is by the hub's own clock, to get a Unix time.
         repository: the repository under which to list the items, since a message belongs to no repository.
     """
     by_sender: dict[str, list[Message]] = {}
     for message in unread:
-        # A sender on another machine is called MACHINE/NAME. A local subagent has a slash too, as in SESSION/NAME.
-        # `is_session` is true for such a name, because it looks only at the session's part.
-        if "/" in message.sent.sender and not agent_names.is_session(message.sent.sender):
+        if _is_on_another_machine(message.sent.sender):
             by_sender.setdefault(message.sent.sender, []).append(message)
     sender_items = []
     for sender, messages in by_sender.items():
@@ -35,3 +33,9 @@ def items(unread: Iterable[Message], clock_ahead: float, repository: str) -> lis
         at = newest.sent.at + clock_ahead
         sender_items.append(Item(Kind.MESSAGE, key, at, repository, "", text, advice, detail=f'"{start}"'))
     return sender_items
+
+
+def _is_on_another_machine(sender: str) -> bool:
+    # A sender on another machine is called MACHINE/NAME. A local subagent has a slash too, as in SESSION/NAME.
+    # `is_session` is true for such a name, because it looks only at the part before the slash.
+    return "/" in sender and not agent_names.is_session(sender)

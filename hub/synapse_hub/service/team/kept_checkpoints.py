@@ -1,7 +1,8 @@
 """Move the checkpoints of tasks that nobody holds to another project, as when a machine joins or leaves a team.
 
-A task that has failed leaves its checkpoint for the next attempt. If that attempt runs in another project (namespace)
-and finds no checkpoint there, it starts over. The checkpoint of a live claim moves with the claim instead.
+A checkpoint is the progress that a script has saved with its claim. A task that has failed leaves its checkpoint for
+the next attempt. If that attempt runs in another project (namespace) and finds no checkpoint there, it starts over. The
+checkpoint of a live claim moves with the claim instead.
 
 Spec: INV-CR-3
 """
@@ -26,15 +27,22 @@ async def move(services: Services, source: str, targets: Collection[str]) -> Non
     Raises: Rejected, if a team's owner cannot be reached. Calling this again moves the rest.
     """
     for (namespace, task), ended_at, data in services.hub.state.checkpoints.items():
-        if namespace == source and all([await _offer(services, target, task, ended_at, data) for target in targets]):
-            await services.transact(KeepCheckpoint(namespace=source, task_id=task, data=None))
+        if namespace != source:
+            continue
+        accepted = [await _offer(services, target, task, ended_at, data) for target in targets]
+        if all(accepted):
+            delete_original = KeepCheckpoint(namespace=source, task_id=task, data=None)
+            await services.transact(delete_original)
 
 
 async def _offer(services: Services, namespace: str, task: str, ended_at: float, data: Any) -> bool:
     """Save a checkpoint in ``namespace``, unless a later attempt has left one there. Return false if it is refused."""
-    known = await services.unfinished.describe(namespace, task)
-    if known and known["checkpoint"] is not None and known["age_s"] < services.hub.now() - ended_at:
-        return True
+    other_attempt = await services.unfinished.describe(namespace, task)
+    if other_attempt and other_attempt["checkpoint"] is not None:
+        own_age_s = services.hub.now() - ended_at
+        if other_attempt["age_s"] < own_age_s:
+            return True
+    # A team's "owner" is the hub that grants its claims. It is "remote" if it runs on another machine.
     ownership = services.team.resolve(namespace)
     if ownership.kind == "remote":
         return await _send(services, ownership.owner, namespace, task, data)
@@ -53,6 +61,7 @@ async def _send(services: Services, owner: str, namespace: str, task: str, data:
         ReleaseClaim(**holder, force=True, reason_text="its checkpoint has moved here"),
     )
     for command in commands:
-        if await services.forwarder.submit(owner, command):
+        refusal = await services.forwarder.submit(owner, command)
+        if refusal:
             return False
     return True

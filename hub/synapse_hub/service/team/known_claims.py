@@ -1,15 +1,18 @@
 """Save the claims that this member last heard of, so that they still refuse after a restart while the owner is away.
 
-The owner is the hub that grants a team's claims. The saved claims go back into the lease cache, where the owner's first
-snapshot replaces them. They never allow a change, because the cache trusts only what the owner has just confirmed.
+The owner is the hub that grants a team's claims, and the "lease cache" is a member's copy of them in memory. When the
+member starts, the saved claims go back into that cache, where the owner's first snapshot replaces them. They never
+allow a change, because the cache trusts only what the owner has just confirmed.
 
-Times are saved by the wall clock, since the lease clock starts anew after a reboot. That clock may be wrong for a
-while, so a claim that seems to have expired stays in the file until the owner reports its end.
+A hub measures claims on its "lease clock", which starts anew after a reboot. So times are saved by the wall clock. The
+wall clock may be wrong for a while, so a claim that seems to have expired stays in the file until the owner reports its
+end.
 
 Spec: INV-MH-5
 """
 
 import math
+from typing import NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -38,26 +41,48 @@ class _Stored(msgspec.Struct):
     owners: dict[str, _Heard]
 
 
+class _Cached(NamedTuple):
+    """One owner's entries in the lease cache, and when this hub last heard from that owner."""
+
+    claims: list[CachedClaim]
+    heard_at: ClockReading
+
+    def change_marker(self) -> object:
+        """Return a value that changes whenever the file needs to be written again."""
+        return self.claims, self.heard_at.wall // _HEARD_STEP_S
+
+
 class KnownClaims:
     """Copies the lease cache to a file in the state directory, and back."""
 
     def __init__(self, services: Services, directory: str) -> None:
         self._services = services
         self._path = f"{directory}/{FILE}"
-        # What `save` last wrote: by owner, the cache's entries and the minute of the last contact.
-        self._saved: dict[str, tuple[list[CachedClaim], float]] | None = None
+        # Each owner's `change_marker` when `save` last wrote the file.
+        self._saved_markers: dict[str, object] | None = None
         # How far the lease clock was ahead of the wall clock at the last `restore`.
         self._ahead_s = math.inf
 
     def restore(self) -> None:
         """Put the saved claims into the lease cache. Call this once hub.toml is loaded, and before any feed is read."""
-        stored, now = _FORMAT.load(self._path, _Stored), self._services.moment()
-        ahead_s = self._ahead_s = now.lease - now.wall
-        for owner, heard in stored.owners.items() if stored else ():
-            if namespaces := self._services.team.shared_with(owner):
-                lines = [line for line in heard.claims if line.claim.namespace in namespaces]
-                claims = [CachedClaim(line.claim.key, line.claim.shifted(ahead_s), line.host) for line in lines]
-                self._services.leases.of(owner).restore(claims, ClockReading(heard.at + ahead_s, heard.at))
+        stored = _FORMAT.load(self._path, _Stored)
+        now = self._services.moment()
+        self._ahead_s = now.lease - now.wall
+        if stored:
+            for owner, heard in stored.owners.items():
+                self._restore_owner(owner, heard, self._ahead_s)
+
+    def _restore_owner(self, owner: str, heard: _Heard, ahead_s: float) -> None:
+        """Restore one owner's claims in the projects (namespaces) that this machine still shares with it."""
+        namespaces = self._services.team.shared_with(owner)
+        if not namespaces:
+            return
+        claims = []
+        for saved in heard.claims:
+            if saved.claim.namespace in namespaces:
+                claims.append(CachedClaim(saved.claim.key, saved.claim.shifted(ahead_s), saved.host))
+        heard_at = ClockReading(lease=heard.at + ahead_s, wall=heard.at)
+        self._services.leases.of(owner).restore(claims, heard_at)
 
     def follow_clock(self) -> None:
         """Restore the claims again if the wall clock has been set back. Call this on the event loop.
@@ -70,26 +95,41 @@ class KnownClaims:
 
     def save(self) -> None:
         """Write the file if the claims have changed. This blocks, so do not call it on the event loop."""
-        team = self._services.team
         # A broken hub.toml names no team, but the machine has not left any. Keep the file until that is repaired.
-        if team.problem:
+        if self._services.team.problem:
             return
-        known = {}
+        cached_by_owner = self._read_cache()
+        markers = {owner: cached.change_marker() for owner, cached in cached_by_owner.items()}
+        if markers == self._saved_markers:
+            return
+        owners = {owner: _by_wall_clock(cached) for owner, cached in cached_by_owner.items()}
+        # Storing None deletes the file.
+        is_written = _FORMAT.store(self._path, _Stored(owners) if owners else None)
+        if is_written:
+            self._saved_markers = markers
+
+    def _read_cache(self) -> dict[str, _Cached]:
+        """Return each owner's claims in the projects that this machine shares with it, even if they seem expired."""
+        cached_by_owner = {}
         for owner, cache in self._services.leases.by_owner().items():
-            namespaces = team.shared_with(owner)
-            if claims := [cached for cached in cache.all(-math.inf) if cached.key[0] in namespaces]:
-                known[owner] = claims, cache.heard_at
-        current = {owner: (claims, heard_at.wall // _HEARD_STEP_S) for owner, (claims, heard_at) in known.items()}
-        if current != self._saved:
-            owners = {owner: _by_wall_clock(claims, heard_at) for owner, (claims, heard_at) in known.items()}
-            if _FORMAT.store(self._path, _Stored(owners) if owners else None):
-                self._saved = current
+            namespaces = self._services.team.shared_with(owner)
+            claims = []
+            # `all` yields the claims that have not expired at the given time.
+            for entry in cache.all(now=-math.inf):
+                namespace, _task = entry.key
+                if namespace in namespaces:
+                    claims.append(entry)
+            if claims:
+                cached_by_owner[owner] = _Cached(claims, cache.heard_at)
+        return cached_by_owner
 
 
-def _by_wall_clock(claims: list[CachedClaim], heard_at: ClockReading) -> _Heard:
-    lines = []
-    for cached in claims:
-        if cached.claim:
-            claim = cached.claim.shifted(heard_at.wall - heard_at.lease)
-            lines.append(Claimed(cached.host, replace(claim, checkpoint=None)))
-    return _Heard(heard_at.wall, lines)
+def _by_wall_clock(cached: _Cached) -> _Heard:
+    """Convert the claims' times from the lease clock to the wall clock, and leave out their checkpoints."""
+    wall_ahead_s = cached.heard_at.wall - cached.heard_at.lease
+    saved = []
+    for entry in cached.claims:
+        if entry.claim:
+            claim = entry.claim.shifted(wall_ahead_s)
+            saved.append(Claimed(entry.host, replace(claim, checkpoint=None)))
+    return _Heard(cached.heard_at.wall, saved)
