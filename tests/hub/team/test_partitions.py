@@ -135,14 +135,19 @@ def test_inv_mh_2_a_cached_lease_lasts_a_minute_and_no_longer(wired: Wired) -> N
     net.unplug("b")
     forced = ("release", "-t", "b1", "--force", "--reason", "urgent")
     assert reason(a, *forced) == ""
-    last = after
+    asked = revoked = time.monotonic()
+    # A busy machine delays the answers. So compare each answer with the moment that a delay cannot make wrong.
     while reason(a, "claim", "src/a.py", "-t", "mine") == "SCOPE_CONFLICT":
-        asked = time.monotonic()
-        last = asked if covered(b, "src/a.py") else last
-        assert asked < after + REVOCATION_SECONDS + 5
+        assert asked < revoked + REVOCATION_SECONDS + 5
+        checked = time.monotonic()
+        if covered(b, "src/a.py"):
+            assert checked - after < LEASE_CACHE_SECONDS
+        else:
+            assert time.monotonic() - before > LEASE_CACHE_SECONDS - 3
         time.sleep(0.25)  # polling without a pause would take a core for the whole minute
+        asked = time.monotonic()
     assert uncovered(b, "src/a.py")
-    assert last - before > LEASE_CACHE_SECONDS - 3 and last - after < LEASE_CACHE_SECONDS
+    assert time.monotonic() - before > LEASE_CACHE_SECONDS - 3
     net.plug("b")
     until(lambda: claim(b, "src", 2) == "SCOPE_CONFLICT", PROMPTLY_S)
     assert b.commit("src/a.py", "b").code == 1
