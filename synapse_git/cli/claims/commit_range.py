@@ -45,15 +45,13 @@ def check(context: Context, given: str, owner_url: str | None) -> int:
 
 def _require_teams_repository(here: Checkout, owner_url: str | None) -> None:
     """Raise `CheckoutError` unless a team's claims apply to the commits of this checkout."""
-    # Claims name the paths of the superproject. A submodule's commits have other paths, in another repository.
-    is_submodule = bool(here.prefix)
-    if owner_url:
-        if is_submodule:
-            raise CheckoutError(
-                "this is a submodule, and --commits checks only the commits of the team's own repository. "
-                "Run it in the superproject"
-            )
-    elif is_submodule or not here.project():
+    # `prefix` is set in a submodule. Claims name the superproject's paths, which the submodule's commits lack.
+    if here.prefix:
+        raise CheckoutError(
+            "this is a submodule, and --commits checks only the commits of the team's own repository. "
+            "Run it in the superproject"
+        )
+    if not owner_url and not here.project():
         raise CheckoutError("this repository is in no team, so it knows no claims to check. See: synapse-git doctor")
 
 
