@@ -31,14 +31,21 @@ def asking_programs(root: str, env: Mapping[str, str]) -> list[str]:
     return _with_active_hooks(install.states(root, env))
 
 
+def is_any_present(env: Mapping[str, str]) -> bool:
+    """Return true if this machine has a coding agent that we have hooks for."""
+    return any(install.is_present(name, env) for name in PROGRAMS)
+
+
 def next_step(root: str, env: Mapping[str, str]) -> str:
-    """Return one line that tells the user what to do so that agents are checked in the checkout at ``root``."""
+    """Return one line that tells the user what to do next in the checkout at ``root``, which has our Git hooks."""
     states = install.states(root, env)
     if names := _with_active_hooks(states):
         return f"start {' or '.join(names)} as usual: each edit protects its lines"
     if stuck := sorted({name for name, state in states if state in ("off", "outdated")}):
         return f"the hooks of {' and '.join(stuck)} need attention: synapse-git agents status"
-    return "No coding agent has our hooks yet. Next: synapse-git setup"
+    if is_any_present(env):
+        return "No coding agent has our hooks yet. Next: synapse-git setup"
+    return "To keep a file to yourself: synapse-git claim FILE"
 
 
 def _with_active_hooks(states: set[tuple[str, str]]) -> list[str]:
