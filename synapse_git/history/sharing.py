@@ -55,19 +55,19 @@ class Sharing(NamedTuple):
 
     Attributes:
         rules: the rules from Git's configuration.
-        limit: the rules from the project's tracked settings file. They can only reduce what ``rules`` share.
+        limits: the rules from each of the project's tracked settings files. They can only reduce what ``rules`` share.
         auto_claim: whether an edit claims its file. `Shared.LINES` relies on that claim, and so needs this.
     """
 
     rules: tuple[Rule, ...]
-    limit: tuple[Rule, ...] | None = None
+    limits: tuple[tuple[Rule, ...], ...] = ()
     auto_claim: bool = True
 
     def of(self, here: Checkout, path: str) -> Shared:
         """Return how much of a file is shared. ``path`` is the name that Git uses for the file in ``here``."""
         # The rules match paths in the outermost superproject. For a submodule, ``here.prefix`` is its path there.
         path = f"{here.prefix}/{path}" if here.prefix else path
-        share = min(_decide(self.rules, path), Shared.FILE if self.limit is None else _decide(self.limit, path))
+        share = min(_decide(rules, path) for rules in (self.rules, *self.limits))
         return Shared.NOTHING if share is Shared.LINES and not self.auto_claim else share
 
 
@@ -83,13 +83,14 @@ def read(here: Checkout) -> Sharing:
     if SHARE.key in here.settings:
         # The key may be set several times, but `here.settings` has only its last value.
         values = git_config.cached(here.outer.git_dir).all_values(SHARE)
-    limit = policy.share_at_most
-    # A list that has only exceptions allows sharing in all other files.
-    if limit is not None and all(value.startswith("!") for value in limit) and limit:
-        limit = ("*", *limit)
-    return Sharing(
-        parse(["true", *values], here.outer.root), None if limit is None else parse(limit), policy.auto_claim
-    )
+    limits = tuple(map(_parse_limit, policy.share_limits))
+    return Sharing(parse(["true", *values], here.outer.root), limits, policy.auto_claim)
+
+
+def _parse_limit(patterns: list[str]) -> tuple[Rule, ...]:
+    """Turn a tracked file's list into rules. A list that has only exceptions allows sharing in all other files."""
+    has_only_exceptions = bool(patterns) and all(pattern.startswith("!") for pattern in patterns)
+    return parse(["*", *patterns] if has_only_exceptions else patterns)
 
 
 def parse(values: Iterable[str], root: str = "") -> tuple[Rule, ...]:

@@ -266,8 +266,16 @@ class Checkout:
 
         This only reads the hook's file. `synapse-git doctor` tests that the hook really runs.
         """
+        return is_ours(self._hook_file(hook))
+
+    def runs_our_hooks(self) -> bool:
+        """Return true if the hooks that check a commit and a push are ours, and are executable."""
+        hook_files = map(self._hook_file, ("prepare-commit-msg", "pre-push"))
+        return all(is_ours(file) and os.access(file, os.X_OK) for file in hook_files)
+
+    def _hook_file(self, hook: str) -> str:
         hooks = self.settings.get("core.hookspath") or self.common_dir + "/hooks"
-        return is_ours(os.path.join(self.root, os.path.expanduser(hooks), hook))
+        return os.path.join(self.root, os.path.expanduser(hooks), hook)
 
     def installed(self) -> bool:
         """Return true if the guard was installed here, even if Git now bypasses it or some hooks were replaced."""

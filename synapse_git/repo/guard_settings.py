@@ -1,52 +1,26 @@
 """Read and validate the policy of the guard, which checks edits, commits and pushes against other agents' claims.
 
 The policy has two sources. One is Git's configuration. The other is the "tracked file" ``.synapse.toml``, which a
-project may commit. The tracked file can only make the policy stricter.
+project may commit. The tracked file can only make the policy stricter. It is read both from the checkout and from the
+base, which is the branch that the checked-out branch will be merged into. So an old branch does not escape a new rule.
 
 Start reading at `read`.
 """
 
 import os
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import NamedTuple
 lazy import difflib
-lazy import tomllib
 
-from synapse_git.base import files, hub_process, texts
+from synapse_git.base import hub_process, texts
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.errors import CheckoutError
-from synapse_git.repo import settings
+from synapse_git.repo import settings, tracked_file
 from synapse_git.repo.checkout import Checkout, read_projects
 from synapse_git.repo.settings import POLICIES, Setting, SettingType
-
-FILE = ".synapse.toml"
-MAX_FILE_BYTES = 65_536
-
-# The settings that the tracked file may have, each with its name in that file.
-_KEYS = POLICIES | {settings.SHARE: "guard.share", settings.LAND_BASES: "land.bases"}
-_TABLES = ("guard", "watch", "land")
-# How similar a name must be to a known name to count as its misspelling. Swapping two letters in a word of four gives
-# this similarity.
-_NEAR_MISS = 0.75
-
-
-class TrackedFile(NamedTuple):
-    """The parsed content of ``.synapse.toml``.
-
-    Attributes:
-        values: the settings that have a valid value.
-        errors: messages about mistakes that make the guard refuse commits. Each says how to fix the mistake.
-        remarks: like ``errors``, for mistakes that do not block commits.
-        unknown_keys: a warning about keys that a newer release may know, or '' if there are none.
-        team: the namespace of the team that the file names, or ''.
-    """
-
-    values: dict[Setting, str]
-    errors: list[str]
-    remarks: list[str]
-    unknown_keys: str = ""
-    team: str = ""
+from synapse_git.repo.tracked_file import TrackedFile
+lazy from synapse_git.repo import base_settings
 
 
 class Policy:
@@ -65,29 +39,34 @@ class Policy:
         land_agents: what an agent may land (merge) without the user's approval: anything (``allow``), its own branch if
             a test command is set (``tested``), or nothing (``ask``).
         show_task: whether the start of an agent's first prompt is stored, to be shown as its task.
-        share_at_most: the tracked file lets several agents edit a file together only if it matches these patterns. None
-            means that it sets no limit.
-        looser: the settings in the tracked file that are ignored because they would weaken the guard.
+        share_limits: a list of patterns from each tracked file that has one. Several agents may edit a file together
+            only if it matches each list.
+        looser: the settings in the tracked files that are ignored because they would weaken the guard.
         warnings: what to print at a commit or a landing if the file has keys that this release cannot apply.
         team: the team that the tracked file names. It is '' if there is none, or if the user wants no reminder.
     """
 
-    def __init__(self, values: Mapping[str, str], file: TrackedFile) -> None:
-        """Combine the ``values`` of Git's configuration with the stricter values of the tracked ``file``."""
-        tracked = file.values
+    def __init__(
+        self, values: Mapping[str, str], file: TrackedFile, base_file: TrackedFile = tracked_file.EMPTY
+    ) -> None:
+        """Take the strictest of the ``values`` of Git's configuration, the checkout's ``file`` and the base's file."""
+        both = (file.values, base_file.values)
         self.warnings = [f"warning: {file.unknown_keys}"] if file.unknown_keys else []
-        self.team = file.team if settings.TEAM_REMIND.is_on(values) else ""
-        self.share_at_most = tuple(tracked[settings.SHARE].splitlines()) if settings.SHARE in tracked else None
+        self.team = (file.team or base_file.team) if settings.TEAM_REMIND.is_on(values) else ""
+        self.share_limits = [tracked[settings.SHARE].splitlines() for tracked in both if settings.SHARE in tracked]
         self.looser: list[Setting] = []
         effective, stricter = {}, {}
         for setting in POLICIES:
             effective[setting] = setting.get(values)
-            if setting not in tracked:
+            given = [tracked[setting] for tracked in both if setting in tracked]
+            if not given:
                 continue
-            if setting.is_looser(tracked[setting], than=effective[setting]):
+            # `words` has the valid values, with the strictest last.
+            strictest = max(given, key=setting.words.index)
+            if setting.is_looser(strictest, than=effective[setting]):
                 self.looser.append(setting)
             else:
-                stricter[setting] = tracked[setting]
+                stricter[setting] = strictest
         self._release_on = effective[settings.RELEASE_ON]
         self._at_least = stricter.get(settings.RELEASE_ON, "commit")
         effective |= stricter
@@ -142,8 +121,11 @@ def of(here: Checkout) -> Policy:
     return found.policy
 
 
-def read(here: Checkout) -> Settings:
-    """Return a checkout's policy together with its mistakes. Unlike `of`, this does not raise for a wrong setting."""
+def read(here: Checkout, *, with_base: bool = True) -> Settings:
+    """Return a checkout's policy together with its mistakes. Unlike `of`, this does not raise for a wrong setting.
+
+    A command that only prints reminders leaves out the base's file, which saves two Git processes.
+    """
     errors, invalid, unknown = [], [], []
     for key, value in here.settings.items():
         if not settings.is_wrong(key, value):
@@ -156,17 +138,25 @@ def read(here: Checkout) -> Settings:
             invalid.append(text)
         else:
             unknown.append(text)
-    tracked = read_file(here.outer.root)
+    tracked = tracked_file.read_file(here.outer.root)
+    # Mistakes in the base's file are not reported. They would refuse the commit that corrects them.
+    of_base = base_settings.read(here.outer) if with_base else tracked_file.EMPTY
     errors += tracked.errors
     unknown += tracked.remarks
     if tracked.unknown_keys:
         unknown.append(tracked.unknown_keys)
-    # A submodule uses its superproject's tracked file, except that its own file decides what agents may land.
     if here.outer is not here:
-        tracked.values.pop(settings.LAND_AGENTS, None)
-        if land_agents := read_file(here.root).values.get(settings.LAND_AGENTS):
-            tracked.values[settings.LAND_AGENTS] = land_agents
-    return Settings(Policy(here.settings, tracked), errors, invalid, unknown)
+        tracked = _for_submodule(tracked, tracked_file.read_file(here.root))
+        of_base = _for_submodule(of_base, base_settings.read(here) if with_base else tracked_file.EMPTY)
+    return Settings(Policy(here.settings, tracked, of_base), errors, invalid, unknown)
+
+
+def _for_submodule(superprojects: TrackedFile, own: TrackedFile) -> TrackedFile:
+    """Return the superproject's tracked file, except that the submodule's ``own`` decides what agents may land."""
+    values = {setting: value for setting, value in superprojects.values.items() if setting is not settings.LAND_AGENTS}
+    if land_agents := own.values.get(settings.LAND_AGENTS):
+        values[settings.LAND_AGENTS] = land_agents
+    return superprojects._replace(values=values)
 
 
 def unjoined_team(here: Checkout, policy: Policy) -> str:
@@ -224,167 +214,3 @@ def _likely_value(setting: Setting, invalid: str) -> str:
     if setting is settings.LAND_BY:
         return "pr"
     return setting.default or setting.words[-1]
-
-
-def read_file(root: str) -> TrackedFile:
-    """Parse the tracked file of the checkout at ``root``. A missing file counts as empty."""
-    path = f"{root}/{FILE}"
-    try:
-        return _interpret(_load(path), path)
-    except (OSError, ValueError, RecursionError) as error:
-        return _unreadable(path, error)
-
-
-def read_content(raw: bytes, path: str) -> TrackedFile:
-    """Parse a committed version of the tracked file. ``path`` is the name that error messages use for it."""
-    try:
-        return _interpret(_parse(raw), path)
-    except (ValueError, RecursionError) as error:
-        return _unreadable(path, error)
-
-
-def _unreadable(path: str, error: Exception) -> TrackedFile:
-    fix = "Save it as UTF-8" if isinstance(error, UnicodeError) else "Fix the file"
-    return TrackedFile({}, [f"{path} cannot be read: {error}. {fix}"], [])
-
-
-def _interpret(document: Mapping[str, object], path: str) -> TrackedFile:
-    """Sort the entries of the parsed TOML into valid values, mistakes, remarks and unknown keys."""
-    known = {_normalized(key): setting for setting, key in _KEYS.items()}
-    values, mistakes, remarks, unknown = {}, [], [], []
-    team = ""
-    for table, entries in document.items():
-        if table.lower() == "team" and isinstance(entries, dict) and not _is_wrong_table(table, entries):
-            team = _team_name(entries)
-            unknown += [f"{table}.{name}" for name in entries if _normalized(name) != "namespace"]
-            if not team:
-                remarks.append(f'{path}: [team] names no team. It needs a line such as: namespace = "acme/api"')
-        elif table.lower() == "prepare":
-            remarks.append(
-                f"{path}: [prepare] is ignored, since no command is taken from a tracked file. "
-                "Remove it, and set: git config synapse.prepare.run COMMAND"
-            )
-        elif table.lower() in _TABLES and isinstance(entries, dict):
-            for name, given in entries.items():
-                key = f"{table}.{name}"
-                setting = known.get(_normalized(key))
-                if setting and (value := _value(setting, given)) is not None:
-                    values[setting] = value
-                elif setting:
-                    mistakes.append(_invalid_value(setting, key, given))
-                elif intended_key := _meant_key(table, name, given):
-                    mistakes.append(f"{texts.safe(key)} is not a known policy. Use {intended_key}")
-                else:
-                    unknown.append(key)
-        elif _is_wrong_table(table, entries):
-            mistakes.append(f"{texts.safe(table)} is not a known table. Use [guard], [watch], [land]")
-        else:
-            unknown.append(table)
-    errors = [f"{path}: {mistake}. Fix the file" for mistake in mistakes]
-    return TrackedFile(values, errors, remarks, _unknown_keys_warning(path, unknown), team)
-
-
-def _team_name(entries: Mapping[str, object]) -> str:
-    for name, given in entries.items():
-        if _normalized(name) == "namespace" and isinstance(given, str):
-            return given.strip()
-    return ""
-
-
-def _value(setting: Setting, given: object) -> str | None:
-    """Return the standard spelling of a value in the tracked file, or None if the value is invalid."""
-    if setting is settings.SHARE and isinstance(given, bool):
-        return str(given)
-    if setting.kind is SettingType.PATTERNS:
-        patterns = given if isinstance(given, list) else [given]
-        if all(isinstance(pattern, str) for pattern in patterns):
-            return "\n".join(map(str, patterns))
-        return None
-    text = str(given).strip().lower()
-    if setting.kind is SettingType.BOOLEAN and text not in settings.BOOLEAN_WORDS:
-        # `setting.parse` follows Git, which would also accept an empty text or any number.
-        return None
-    return setting.parse(text)
-
-
-def _invalid_value(setting: Setting, key: str, given: object) -> str:
-    if setting is settings.SHARE:
-        return f"{key} is neither false nor a list of patterns"
-    if setting.kind is SettingType.PATTERNS:
-        return f"{key} is not a list of patterns"
-    return f"{key} = {texts.safe(given)} is not one of {', '.join(setting.words)}"
-
-
-def _meant_key(table: str, name: str, given: object) -> str:
-    """Return the known key that an entry misspells or puts in the wrong table, or '' if there is none."""
-    candidates = {}
-    for setting, key in _KEYS.items():
-        known_table, _, known_name = key.partition(".")
-        if known_table == table.lower():
-            candidates[_normalized(known_name)] = key
-        elif _normalized(name) in (_normalized(known_name), _normalized(key)) and _value(setting, given) is not None:
-            return key
-    return candidates.get(_closest(name, candidates), "")
-
-
-def _is_wrong_table(name: str, entries: object) -> bool:
-    """Return true if a top-level entry of the file is a misspelled table, or the wrong place for known keys."""
-    if _closest(name, _TABLES):
-        return True
-    if not isinstance(entries, dict):
-        return bool(_meant_key("", name, entries))
-    # The user has copied the layout of Git's configuration, as in [synapse.guard].
-    if name.lower() == "synapse":
-        return any(key.lower() in _TABLES for key in entries)
-    return any(_meant_key(name, key, given) for key, given in entries.items())
-
-
-def _closest(name: str, known: Iterable[str]) -> str:
-    """Return the entry of ``known`` that ``name`` probably misspells, or '' if none is similar enough."""
-    return "".join(difflib.get_close_matches(_normalized(name), known, n=1, cutoff=_NEAR_MISS))
-
-
-def _normalized(key: str) -> str:
-    return key.lower().replace("_", "").replace("-", "")
-
-
-def _unknown_keys_warning(path: str, unknown: Sequence[str]) -> str:
-    if not unknown:
-        return ""
-    if any(_normalized(key.rpartition(".")[2]) in ("namespace", "namespaces") for key in unknown):
-        names = texts.few([texts.safe(key) for key in unknown])
-        return (
-            f"{path}: the guard ignores {names}. This file cannot set up a team. "
-            "To start one: synapse-git team init NAMESPACE    To join one: synapse-git team join URL"
-        )
-    misplaced, git_keys, unrecognised = [], [], []
-    for key in unknown:
-        if setting := settings.ALL.get(f"synapse.{_normalized(key)}"):
-            misplaced.append(texts.safe(key))
-            git_keys.append(setting.key)
-        else:
-            unrecognised.append(texts.safe(key))
-    sentences = []
-    if misplaced:
-        sentences.append(
-            f"the guard ignores {texts.few(misplaced)} in this file. "
-            f"Use `git config` to set {texts.few(git_keys)} instead"
-        )
-    if unrecognised:
-        sentences.append(
-            f"this release ignores {texts.few(unrecognised)}, which it does not know. "
-            "Upgrade synapse-git if the file was written for a newer release, or else check the spelling"
-        )
-    return f"{path}: {'; '.join(sentences)}"
-
-
-def _load(path: str) -> dict[str, object]:
-    if not os.path.lexists(path):
-        return {}
-    return _parse(files.read(path, MAX_FILE_BYTES + 1))
-
-
-def _parse(raw: bytes) -> dict[str, object]:
-    if len(raw) > MAX_FILE_BYTES:
-        raise ValueError(f"it is over {MAX_FILE_BYTES} bytes")
-    return tomllib.loads(texts.decode_file(raw))

@@ -86,14 +86,20 @@ def head(git_dir: str) -> str:
     """Return the commit of HEAD, or '' before the first commit."""
     if uses_reftable(git_dir):
         return _root_refs(git_dir).get("HEAD", "")
-    shared = common_dir(git_dir)
     value = layout.first_line(git_dir + "/HEAD")
     for _ in range(5):  # Git's limit on symbolic refs
         if not value.startswith("ref: "):
             return value
-        name = value.removeprefix("ref: ")
-        value = layout.first_line(f"{shared}/{name}") or _packed_ref(shared, name)
+        value = commit_of(git_dir, value.removeprefix("ref: "))
     return ""
+
+
+def commit_of(git_dir: str, name: str) -> str:
+    """Return the commit of a branch, or '' if there is none. ``name`` is a full name such as ``refs/heads/main``."""
+    if uses_reftable(git_dir):
+        return _ask(git_dir, "rev-parse", "--verify", "--quiet", name).strip()
+    shared = common_dir(git_dir)
+    return layout.first_line(f"{shared}/{name}") or _packed_ref(shared, name)
 
 
 def head_moved_at(git_dir: str) -> float:

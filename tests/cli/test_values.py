@@ -145,7 +145,7 @@ def test_each_kind_of_event_is_shown_as_a_readable_line(event: dict[str, object]
 
 def test_every_known_kind_of_event_has_a_wording() -> None:
     """Otherwise `log` would print the event raw, as it is stored in the journal."""
-    assert set(log_lines.WORDS) == set(events.KINDS)
+    assert set(log_lines.WORDS) == {*events.KINDS, "member_changed"}
 
 
 def test_bookkeeping_events_are_hidden_from_the_log() -> None:

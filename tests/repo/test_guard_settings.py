@@ -6,7 +6,7 @@ import pytest
 
 from synapse_git.base import constants
 from synapse_git.base.errors import CheckoutError
-from synapse_git.repo import guard_settings
+from synapse_git.repo import guard_settings, tracked_file
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_config import Config, ConfigEntry
 from synapse_git.repo.settings import POLICIES
@@ -18,7 +18,7 @@ def _of(root: Path, tracked: str | bytes = "", **settings: str) -> guard_setting
     For example, ``guard_hubdown="warn"`` sets `synapse.guard.hubdown`.
     """
     if tracked:
-        (root / guard_settings.FILE).write_bytes(tracked if isinstance(tracked, bytes) else tracked.encode())
+        (root / tracked_file.FILE).write_bytes(tracked if isinstance(tracked, bytes) else tracked.encode())
     here = Checkout(str(root), str(root / ".git"), str(root / ".git"), {})
     entries = [ConfigEntry("local", "", f"synapse.{name.replace('_', '.')}", value) for name, value in settings.items()]
     here.settings = Config(entries).settings
@@ -73,7 +73,7 @@ def test_setting_names_are_case_insensitive(tmp_path, tracked):
 
 
 def test_valid_settings_apply_alongside_invalid_ones(tmp_path):
-    (tmp_path / guard_settings.FILE).write_text('[guard]\npre_push = "refuse"\nunclaimed = "maybe"\n')
+    (tmp_path / tracked_file.FILE).write_text('[guard]\npre_push = "refuse"\nunclaimed = "maybe"\n')
     settings = {"synapse.guard.hub-down": "warn", "synapse.gaurd.unclaimed": "warn", "synapse.guard.autoclaim": "no"}
     found = guard_settings.read(Checkout(str(tmp_path), "", "", settings))
     assert (found.policy.pre_push, found.policy.auto_claim, found.policy.hub_down) == ("refuse", False, "refuse")
@@ -149,14 +149,14 @@ def test_an_invalid_git_setting_is_reported(tmp_path: Path, settings: dict[str, 
         ("[guard\n", "cannot be read"),
         ("[guard]\nunclaimed =\n", "cannot be read"),
         (b"[guard]\nunclaimed = '\xff'\n", "cannot be read"),
-        ("#" * (guard_settings.MAX_FILE_BYTES + 1), "is over"),
+        ("#" * (tracked_file.MAX_FILE_BYTES + 1), "is over"),
     ],
 )
 def test_an_invalid_tracked_file_is_reported_with_its_path(tmp_path: Path, text: str | bytes, said: str) -> None:
     with pytest.raises(CheckoutError) as caught:
         _of(tmp_path, text)
     assert said in str(caught.value)
-    assert str(tmp_path / guard_settings.FILE) in str(caught.value)
+    assert str(tmp_path / tracked_file.FILE) in str(caught.value)
 
 
 @pytest.mark.parametrize(

@@ -90,12 +90,13 @@ class ClaimGranted(Event, frozen=True, tag="claim_granted"):
     """A new claim, a renewal or a takeover after expiry, as ``cause`` says. Spec: INV-EF-1.
 
     If ``part_of`` is set, ``claim`` has the paths that were forced out of that task's claim. The next event releases or
-    revokes it.
+    revokes it. ``freed`` has the paths that the holder has given up with this grant.
     """
 
     claim: Claim
     cause: str
     part_of: str = ""
+    freed: tuple[WirePath, ...] = ()
 
 
 class LeaseExtended(TaskEvent, frozen=True, tag="lease_extended"):
@@ -104,7 +105,17 @@ class LeaseExtended(TaskEvent, frozen=True, tag="lease_extended"):
     lease_expires_at: float
 
 
-class ClaimReleased(TaskEvent, frozen=True, tag="claim_released"):
+class EndEvent(TaskEvent, frozen=True, kw_only=True):
+    """The base of events that end a claim. They repeat what it covered, since compaction drops the event of its grant.
+
+    ``paths`` is None if an earlier release wrote the event.
+    """
+
+    paths: tuple[WirePath, ...] | None = None
+    worktree: str = ""
+
+
+class ClaimReleased(EndEvent, frozen=True, tag="claim_released"):
     """A claim was released.
 
     If ``forced``, the task keeps its checkpoint. That usually means that ``by`` took the claim away, and
@@ -145,7 +156,7 @@ class CheckpointSaved(TaskEvent, frozen=True, tag="checkpoint_saved"):
     data: Any
 
 
-class LeaseExpired(TaskEvent, frozen=True, tag="lease_expired"):
+class LeaseExpired(EndEvent, frozen=True, tag="lease_expired"):
     """A claim has ended because its lease ran out. Spec: INV-LL-2."""
 
     owner: str
@@ -447,7 +458,7 @@ class ReportSettled(Event, frozen=True, tag="report_settled"):
     number: int
 
 
-class ClaimRevoked(TaskEvent, frozen=True, tag="claim_revoked"):
+class ClaimRevoked(EndEvent, frozen=True, tag="claim_revoked"):
     """A claim was taken away from an agent on another machine.
 
     Other agents can claim the paths once that machine's hub knows of this, or at ``lease_expires_at``. ``merged`` is as
@@ -460,6 +471,20 @@ class ClaimRevoked(TaskEvent, frozen=True, tag="claim_revoked"):
     reason_text: str
     lease_expires_at: float
     merged: bool = False
+
+
+class LogEntry(Event, frozen=True, tag="forward_settled"):
+    """Something that has happened in a team, and that only `synapse-git log` reads. It changes no state.
+
+    ``entry`` has the form of an event. On a member, it is a decision of the team's owner on a request from that member.
+    On the owner, it is a ``member_changed``.
+
+    The tag is one that 0.18.0 reads and ignores, since a standby hub of that release could not read a new kind. Old
+    journals have events with this tag and no ``entry``.
+    """
+
+    namespace: str = ""
+    entry: dict[str, Any] = {}
 
 
 class Retired(Event, frozen=True, tag=False):
@@ -496,7 +521,6 @@ OwnershipEvent = (
 RETIRED: dict[str, type[Event]] = {
     "namespace_delivered": Retired,
     "claim_forwarded": Retired,
-    "forward_settled": Retired,
     "receipt_kept": Retired,
     "receipt_ended": Retired,
 }
@@ -504,13 +528,11 @@ RETIRED: dict[str, type[Event]] = {
 
 KINDS: dict[str, type[Event]] = {
     kind_of(kind): kind
-    for base in (Event, TaskEvent, AuditEvent)
+    for base in (Event, TaskEvent, EndEvent, AuditEvent)
     for kind in base.__subclasses__()
-    if kind not in (TaskEvent, AuditEvent, Retired)
+    if kind not in (TaskEvent, EndEvent, AuditEvent, Retired)
 } | RETIRED
 
 # When the journal is compacted, events of the `AUDIT_KINDS` are kept as history.
-_ENDINGS = (LeaseExpired, ClaimReleased, ClaimRevoked, NameReclaimed, IncarnationStarted)
-AUDIT_KINDS = tuple(
-    kind for kind, event in KINDS.items() if issubclass(event, (AuditEvent, *_ENDINGS, *get_args(OwnershipEvent)))
-)
+_HISTORY = (AuditEvent, EndEvent, LogEntry, NameReclaimed, IncarnationStarted, *get_args(OwnershipEvent))
+AUDIT_KINDS = tuple(kind for kind, event in KINDS.items() if issubclass(event, _HISTORY))

@@ -75,7 +75,7 @@ def _has_other_worktrees(context: Context) -> bool:
 def mention_unjoined_team(context: Context) -> None:
     """Print a note if the repository's settings name a team that this clone has not joined."""
     here = context.checkout
-    if warning := guard_settings.unjoined_team(here, guard_settings.read(here).policy):
+    if warning := guard_settings.unjoined_team(here, guard_settings.read(here, with_base=False).policy):
         output.message(f"note: {warning}")
 
 

@@ -26,6 +26,7 @@ _NAME_KEYS = ("agent", "owner", "by", "to", "sender", "giver")
 
 
 _GRANT_VERBS = {"renewed": "renewed", "taken_over": "took over", "inherited": "resumed", "narrowed": "kept only"}
+_MEMBER_VERBS = {"joined": "joined", "left": "left", "removed": "was removed from"}
 
 
 def in_words(event: Event, reader: Reader) -> str:
@@ -77,6 +78,9 @@ def _granted(event: Event) -> str:
     claim = event["claim"]
     about = f"{texts.task(claim['task_id'])}, epoch {claim['epoch']}"
     verb = _GRANT_VERBS.get(event["cause"], "claimed")
+    # If a holder releases some of a claim's paths, the claim is granted again with the others.
+    if freed := event.get("freed"):
+        verb = f"released {files(freed, claim['worktree'])}, and now holds"
     return f"{claim['owner']} {verb} {output.paths(claim)} ({about}){_note_suffix(claim)}"
 
 
@@ -84,20 +88,26 @@ def _note_suffix(item: Event) -> str:
     return f': "{repo_paths.show(item["note"])}"' if item["note"] else ""
 
 
+def _ended_claim(event: Event) -> str:
+    """Name the paths and the task of a claim that ``event`` ends. The event of an earlier release has no paths."""
+    task = texts.task(event["task_id"])
+    return task if event.get("paths") is None else f"{output.paths(event)} ({task})"
+
+
 def _released(event: Event) -> str:
     if event.get("merged") or (event.get("forced") and event["by"] != event["owner"]):
         return _revoked(event)
-    released = f"{event['by']} released {texts.task(event['task_id'])}"
+    released = f"{event['by']} released {_ended_claim(event)}"
     return f'{released}: "{texts.safe(event["reason_text"])}"' if event.get("reason_text") else released
 
 
 def _revoked(event: Event) -> str:
     if event.get("merged"):
-        return f"{texts.task(event['task_id'])} of {event['owner']} ended with the merge"
+        return f"the claim of {event['owner']} on {_ended_claim(event)} ended with the merge"
     reason = texts.safe(event["reason_text"])
     if event["by"] == HUB_AGENT:
-        return f"{texts.task(event['task_id'])} was taken away from {event['owner']}, since {reason}"
-    return f'{event["by"]} took task {event["task_id"]} away from {event["owner"]}: "{reason}"'
+        return f"{_ended_claim(event)} was taken away from {event['owner']}, since {reason}"
+    return f'{event["by"]} took {_ended_claim(event)} away from {event["owner"]}: "{reason}"'
 
 
 def _claim_denied(event: Event) -> str:
@@ -239,7 +249,7 @@ WORDS: dict[str, Callable[[Event], str]] = {
         f"{e['giver']} gave task {e['claim']['task_id']} to {e['claim']['owner']} (epoch {e['claim']['epoch']})"
     ),
     "checkpoint_saved": lambda e: f"a checkpoint of {texts.task(e['task_id'])} was saved",
-    "lease_expired": lambda e: f"the claim of {e['owner']} on {texts.task(e['task_id'])} expired",
+    "lease_expired": lambda e: f"the claim of {e['owner']} on {_ended_claim(e)} expired",
     "claim_denial": _claim_denied,
     "guard_denial": _guard_denied,
     "guard_override": _overridden,
@@ -266,6 +276,7 @@ WORDS: dict[str, Callable[[Event], str]] = {
         f"the hub {e['by']} also claims to own {e['namespace']}: no claims are granted until that is resolved"
     ),
     "ownership_settled": lambda e: f"the hub {e['by']} no longer claims to own {e['namespace']}",
+    "member_changed": lambda e: f"the machine {e['member']} {_MEMBER_VERBS[e['change']]} the team {e['namespace']}",
     **dict.fromkeys(
         [
             "message_acknowledged",

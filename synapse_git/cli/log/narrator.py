@@ -83,6 +83,9 @@ class Narrator:
 
     def tell(self, event: Event) -> LogLine | None:
         """Return the log line for ``event``, or None if the event needs no new line."""
+        # In a team, an event may only carry an `entry` for the log, which has the form of another event.
+        if event["kind"] == "forward_settled":
+            event = {**event, **event.get("entry", {})}
         claim = event.get("claim") or event
         # Paths that were forced out of a claim are an unnamed claim until it ends, and only that end gets a line.
         if event.get("part_of"):
@@ -167,10 +170,14 @@ class Narrator:
         is_forced = event["kind"] == "claim_revoked" or bool(event.get("forced") and by != owner)
         if ClaimKind.of(event["task_id"]) is ClaimKind.AUTOMATIC and not is_forced and not self._reader.is_person(by):
             return None  # the commit or undo that ended the claim has its own line
-        files = lines.files(tracked.claim["paths"], tracked.claim["worktree"]) if tracked else "a claim"
+        # The event of an earlier release has no paths. The claim's grant has them, if the log has read it.
+        ended = tracked.claim if tracked and event.get("paths") is None else event
+        files = "a claim" if ended.get("paths") is None else lines.files(ended["paths"], ended["worktree"])
         if event["kind"] == "lease_expired":
-            files_suffix = f": {files}" if tracked else ""
+            files_suffix = "" if ended.get("paths") is None else f": {files}"
             return LogLine(event["at"], f"{self._reader.whose(owner)} claim expired{files_suffix}")
+        if event.get("merged"):
+            return LogLine(event["at"], f"the merge released {self._reader.whose(owner)} claim on {files}")
         if not is_forced:
             return LogLine(event["at"], f"{self._reader.name(by)} released {files}")
         actor = "the hub" if by == HUB_AGENT else self._reader.name(by)

@@ -22,7 +22,7 @@ from synapse_git.landing.model.steps import Steps
 from synapse_git.landing.tidy import pruning, removal, tidying
 from synapse_git.landing.tidy.occupants import agents_still_in
 from synapse_git.landing.tidy.removal import TidyDecision
-from synapse_git.repo import git, guard_settings, mainlines, partial_clones
+from synapse_git.repo import git, mainlines, partial_clones, tracked_file
 from synapse_git.repo.checkout import Checkout
 
 
@@ -111,7 +111,7 @@ def _fetch(here: Checkout, network: Network, *, with_branches: bool, dry_run: bo
         # A partial clone may lack the settings file and other objects of the fetched commits, so fetch those too.
         elif partial_clones.is_partial(here.common_dir):
             tip = git.commit_id(here.root, (renamed or remote).ref)
-            network.fetch_file(here.root, tip, guard_settings.FILE)
+            network.fetch_file(here.root, tip, tracked_file.FILE)
             for branch in branches:
                 missing_objects.fetch(network, here, remote.remote, branch.commit, tip)
     return notes

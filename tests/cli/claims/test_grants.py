@@ -2,7 +2,7 @@
 
 import pytest
 
-from synapse_git.repo import guard_settings
+from synapse_git.repo import tracked_file
 from tests.simulated_agent.agent import SimulatedAgent
 
 GRANTS = ("run src -- true", "claim src --json", "claim docs --for-edit")
@@ -36,7 +36,8 @@ def test_a_clone_outside_its_team_warns_until_silenced_or_joined(box, repo):
     commands = ("run src -- true", "with db -- true", "check src", "status", "doctor")
     for line in (*(f"synapse-git {command}" for command in commands), "git commit --allow-empty -m empty"):
         ended = box.run(*line.split())
-        assert ended.code == 0 and ended.text.count(warning) == 1, ended.text
+        assert ended.code == (1 if line.endswith("doctor") else 0), ended.text
+        assert ended.text.count(warning) == 1, ended.text
 
     box.done("git", "config", "synapse.team.remind", "false")
     assert box.synapse("check", "src").err == ""
@@ -51,7 +52,7 @@ def test_a_clone_outside_its_team_warns_until_silenced_or_joined(box, repo):
 
 @pytest.mark.parametrize("entry", [b"", b"namespace = 7", b'name = "acme"'])
 def test_an_invalid_team_entry_is_a_remark_not_an_error(entry):
-    tracked = guard_settings.read_content(b"[team]\n" + entry, ".synapse.toml")
+    tracked = tracked_file.read_content(b"[team]\n" + entry, ".synapse.toml")
     assert not tracked.errors and "names no team" in tracked.remarks[0]
 
 

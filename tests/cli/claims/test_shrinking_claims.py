@@ -81,7 +81,7 @@ def test_a_mistyped_task_does_not_end_a_claim_on_the_whole_worktree(place):
 def test_force_ends_the_claim_of_a_run_whole(place):
     script = "synapse-git release src/a.py --force --reason gone --agent ben"
     place.synapse("run", "src/a.py", "docs", "-t", "job", "--", "sh", "-c", script, agent="ana")
-    assert "ben took task job away from" in place.synapse("log").out
+    assert "(task job) away from" in place.synapse("log").out
 
 
 @pytest.mark.parametrize(("first", "second"), [(("--name", "n"), ("--name", "n")), (("src",), ("src/a.py",))])

@@ -69,7 +69,10 @@ class Briefing:
 
     def problems(self, agent: str, here: Checkout) -> None:
         """Tell the agent once about each problem that weakens the protection of uncommitted work."""
-        problems = [f"a setting is wrong, so its default applies. {one}" for one in guard_settings.read(here).problems]
+        settings = guard_settings.read(here)
+        problems = [f"a setting is wrong, so its default applies. {one}" for one in settings.problems]
+        if unjoined := guard_settings.unjoined_team(here, settings.policy):
+            problems.append(f"Tell your user: {unjoined}")
         if problem := self._work.checkout(here).recorder.problem:
             problems.append(f"work that is lost now cannot be recovered: {problem}")
         for problem in problems:

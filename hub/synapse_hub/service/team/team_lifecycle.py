@@ -19,7 +19,7 @@ from synapse_hub.core.events import NamespaceFreed, OwnershipSettled
 from synapse_hub.core.handover import KeepCheckpoint, copies_of, holdings_of
 from synapse_hub.core.refusals import Refusal, Rejected
 from synapse_hub.hub_config import HubFile, ListenAddress, Namespace
-from synapse_hub.peers import dismissal, joining
+from synapse_hub.peers import dismissal, joining, team_log
 from synapse_hub.peers.joining import OpenForPeers, TeamInitBody, TeamInviteBody, TeamJoinBody, TeamRemoveBody
 from synapse_hub.service.services import Services
 from synapse_hub.service.team import relocation, running_commands, team_admission
@@ -237,6 +237,7 @@ async def remove(services: Services, namespace: str, hub: str, *, leaves: bool) 
             key = services.team.peers[hub].key
             revoked = await team_admission.revoke(services, namespace, lambda invitation: key in invitation.used_by)
         await services.change_team(joining.without(services.team.settings, namespace, hub))
+    team_log.member_changed(services.hub, namespace, hub, "left" if leaves else "removed")
     reason = f"{hub} left the team" if leaves else f"{hub} was removed from the team"
     released = [] if was_transferred else await take_from_machine(services, namespace, hub, reason)
     if leaves:

@@ -57,6 +57,7 @@ async def status(services: Services) -> TeamStatus:
 
 def _peer(services: Services, name: str) -> PeerStatus:
     entry = services.team.peers[name]
+    reported = services.team.lacking_hooks.get(name, ())
     peer = PeerStatus(
         id=name,
         url=entry.url,
@@ -64,6 +65,7 @@ def _peer(services: Services, name: str) -> PeerStatus:
         connected=services.feed.connections[name] > 0 and not _is_cut_off(services, name),
         # `also` has the further addresses at which the peer may be reachable.
         standbys=entry.also,
+        lacks_hooks=[namespace for namespace in reported if services.team.is_member(name, namespace)],
     )
     follower = services.peer_feeds.get(name)
     if follower is None:

@@ -1,0 +1,48 @@
+"""Find the remarks that both `team join` and `doctor` make about a machine in a team.
+
+A change to a file with Git's ``lockable`` attribute claims that file. That works at the save only if the hub (our
+background server) is running, and if the file can be saved.
+"""
+
+import os
+import stat
+from collections.abc import Iterator
+from contextlib import suppress
+
+from synapse_git.base import files, hub_process
+from synapse_git.base.errors import CheckoutError
+from synapse_git.cli.admin import hub
+from synapse_git.cli.admin.finding import Diagnosis
+from synapse_git.cli.common.context import Context
+from synapse_git.repo import git, git_config, lfs, settings
+from synapse_git.repo.checkout import Checkout
+
+_LOCKABLE = ":(top,attr:lockable)"
+_READ_ONLY_KEY = "lfs.setlockablereadonly"
+
+
+def find(context: Context, teams: list[str]) -> Iterator[Diagnosis]:
+    """Yield the remarks about this machine, and about the current clone if it belongs to one of the ``teams``."""
+    # With SYNAPSE_HUB set, somebody else starts the hub.
+    if teams and not hub_process.configured(context.env) and not hub.installed_service(context.hub):
+        what = "the hub will not start at login, so a save claims nothing until a command or a commit has started it"
+        yield Diagnosis(None, what, "synapse-git hub install-service")
+    here = context.checkout_if_any
+    with suppress(CheckoutError):  # both commands report remotes that belong to several teams
+        if here and here.namespace() in teams and _has_read_only_lockables(here):
+            fix = f"git config {_READ_ONLY_KEY} false && git ls-files -z '{_LOCKABLE}' | xargs -0 chmod u+w"
+            yield Diagnosis(None, "Git LFS makes lockable files read-only, so you cannot save them", fix)
+
+
+def _has_read_only_lockables(here: Checkout) -> bool:
+    """Return true if Git LFS has made the lockable files read-only, or will do so at the next checkout."""
+    if not lfs.is_used(here.common_dir):
+        return False
+    listed = git.run(["-C", here.root, "ls-files", "-z", _LOCKABLE], git.scrubbed(os.environ))
+    paths = os.fsdecode(listed).split("\0")[:-1]
+    configured = git_config.cached(here.git_dir).last(_READ_ONLY_KEY)
+    if configured is None or settings.boolean(configured.value):
+        return bool(paths)
+    # Turning the setting off leaves the files as they are.
+    statuses = (files.stat_or_none(f"{here.root}/{path}") for path in paths)
+    return any(status and not status.st_mode & stat.S_IWUSR for status in statuses)
