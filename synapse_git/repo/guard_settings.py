@@ -19,7 +19,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.repo import settings, tracked_file
 from synapse_git.repo.checkout import Checkout, read_projects
 from synapse_git.repo.settings import POLICIES, Setting, SettingType
-from synapse_git.repo.tracked_file import TrackedFile
+from synapse_git.repo.tracked_file import EMPTY, TrackedFile
 lazy from synapse_git.repo import base_settings
 
 
@@ -46,9 +46,7 @@ class Policy:
         team: the team that the tracked file names. It is '' if there is none, or if the user wants no reminder.
     """
 
-    def __init__(
-        self, values: Mapping[str, str], file: TrackedFile, base_file: TrackedFile = tracked_file.EMPTY
-    ) -> None:
+    def __init__(self, values: Mapping[str, str], file: TrackedFile, base_file: TrackedFile = EMPTY) -> None:
         """Take the strictest of the ``values`` of Git's configuration, the checkout's ``file`` and the base's file."""
         both = (file.values, base_file.values)
         self.warnings = [f"warning: {file.unknown_keys}"] if file.unknown_keys else []
@@ -140,14 +138,14 @@ def read(here: Checkout, *, with_base: bool = True) -> Settings:
             unknown.append(text)
     tracked = tracked_file.read_file(here.outer.root)
     # Mistakes in the base's file are not reported. They would refuse the commit that corrects them.
-    of_base = base_settings.read(here.outer) if with_base else tracked_file.EMPTY
+    of_base = base_settings.read(here.outer) if with_base else EMPTY
     errors += tracked.errors
     unknown += tracked.remarks
     if tracked.unknown_keys:
         unknown.append(tracked.unknown_keys)
     if here.outer is not here:
         tracked = _for_submodule(tracked, tracked_file.read_file(here.root))
-        of_base = _for_submodule(of_base, base_settings.read(here) if with_base else tracked_file.EMPTY)
+        of_base = _for_submodule(of_base, base_settings.read(here) if with_base else EMPTY)
     return Settings(Policy(here.settings, tracked, of_base), errors, invalid, unknown)
 
 

@@ -176,8 +176,6 @@ class Narrator:
         if event["kind"] == "lease_expired":
             files_suffix = "" if ended.get("paths") is None else f": {files}"
             return LogLine(event["at"], f"{self._reader.whose(owner)} claim expired{files_suffix}")
-        if event.get("merged"):
-            return LogLine(event["at"], f"the merge released {self._reader.whose(owner)} claim on {files}")
         if not is_forced:
             return LogLine(event["at"], f"{self._reader.name(by)} released {files}")
         actor = "the hub" if by == HUB_AGENT else self._reader.name(by)

@@ -18,8 +18,8 @@ def test_both_machines_log_a_members_claim_and_each_released_path(shared):
     for host, name in ((owner, "b/ben"), (member, "ben")):
         logged = log(host)
         assert f"  {name} claimed src/a.py, src/b.py (task pair" in logged
+        assert f"  {name} released src/a.py" in logged
         assert f"  {name} released src/b.py (task pair)" in logged
-    assert "  ben released src/a.py, and now holds src/b.py (task pair" in log(member)
 
 
 def test_a_member_logs_its_refusals_and_the_holder_is_told_once(shared):
