@@ -91,7 +91,7 @@ def _note_suffix(item: Event) -> str:
 def _ended_claim(event: Event) -> str:
     """Name the paths and the task of a claim that ``event`` ends. The event of an earlier release has no paths."""
     task = texts.task(event["task_id"])
-    return task if event.get("paths") is None else f"{output.paths(event)} ({task})"
+    return task if event.get("paths") is None else f"{_event_files(event)} ({task})"
 
 
 def _released(event: Event) -> str:
