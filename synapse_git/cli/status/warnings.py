@@ -18,6 +18,7 @@ from synapse_git.repo import checkout, guard_settings, orphaned_worktrees, team_
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views import marks
 from synapse_git.views.reader import Reader
+lazy from synapse_git.history.recovery import loss_advice
 lazy from synapse_git.history.storage import damage, upkeep
 lazy from synapse_git.history.storage.store import FileSet, HistoryError, Store
 lazy from synapse_git.views import backlog
@@ -114,17 +115,18 @@ def _add_history(warnings: Warnings, context: Context, here: Checkout) -> None:
         with closing(Store(folder)) as store:
             # The text has the losses only among its items.
             lost = backlog.unseen_losses(context.hub, store) if context.json else []
+            for loss in lost[:_MAX_LOSSES]:
+                advice = loss_advice.way_back(store, here.outer.common_dir, loss)
+                warnings.also_items.append(
+                    f"{texts.span(time.time() - loss.at)} ago {reader.name(loss.writer.name)} took away "
+                    f"{reader.work_of(loss.victims)} in {loss.files()}. {advice}"
+                )
             worktrees = store.worktrees()
             # "Pending" files are those whose current content has no copy in the history.
             pending = [store.files(one.id, FileSet.PENDING_NOT_IGNORED) for one in store.worktrees_with_files()]
     except HistoryError as error:
         warnings.other.append(str(error))
         return
-    for loss in lost[:_MAX_LOSSES]:
-        warnings.also_items.append(
-            f"{texts.span(time.time() - loss.at)} ago {reader.name(loss.writer.name)} took away "
-            f"{reader.work_of(loss.victims)} in {loss.files()}. {loss.way_back()}"
-        )
     if len(lost) > _MAX_LOSSES:
         warnings.also_items.append(f"and {len(lost) - _MAX_LOSSES} earlier losses: synapse-git recover")
     if (set_aside_at := damage.set_aside_at(folder)) and set_aside_at > warnings.seen_at:

@@ -67,7 +67,7 @@ class Loss(NamedTuple):
     def way_back(self) -> str:
         """Return a message that says which files have no copy, and gives the command that recovers the others.
 
-        The command works from any directory.
+        The command works from any directory. `loss_advice.way_back` also checks that the lost lines can be merged.
         """
         kept = self.kept
         uncopied = {stored.path: stored.entry.before for stored in self.entries if stored.path not in kept}

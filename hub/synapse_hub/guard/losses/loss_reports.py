@@ -29,7 +29,7 @@ from synapse_git.history.attribution.file_writers import EDIT
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording.by_git import carried_lines
 from synapse_git.history.recording.losses.rewinds import REWIND
-from synapse_git.history.recovery import automatic, losses
+from synapse_git.history.recovery import automatic, loss_advice, losses
 from synapse_git.history.recovery.losses import Loss
 from synapse_git.history.storage import versions
 from synapse_git.history.storage.store import Status, Stored
@@ -143,7 +143,7 @@ class LossReports:
         if approved := self._approved(history, loss):
             notices.post(loss._replace(entries=approved), "agreed")
             _mark(history, approved, Status.OPEN)
-            self._log(loss._replace(entries=approved), restored=False, approved=True)
+            self._log(history, loss._replace(entries=approved), restored=False, approved=True)
             loss = _without(loss, approved)
             if not loss.entries:
                 return
@@ -185,7 +185,7 @@ class LossReports:
         if restored:
             for view in views:
                 notices.post(loss, view, restored=True)
-        self._log(loss, restored=restored)
+        self._log(history, loss, restored=restored)
 
     def _edits_of_handed_work(self, loss: Loss) -> list[Stored]:
         """Return the entries in which an agent removed only lines that were entrusted to it.
@@ -302,7 +302,7 @@ class LossReports:
             return False
         return True
 
-    def _log(self, loss: Loss, *, restored: bool, approved: bool = False) -> None:
+    def _log(self, history: RepositoryHistory, loss: Loss, *, restored: bool, approved: bool = False) -> None:
         state = self._hub.state
         matching = (
             worktree
@@ -320,7 +320,9 @@ class LossReports:
             paths_total=len(loss.paths),
             owners=loss.victims,
             reason_text=texts.safe(loss.reason),
-            fix="" if restored else texts.safe(loss.way_back(), most=None),
+            fix=""
+            if restored
+            else texts.safe(loss_advice.way_back(history.store, history.common_dir, loss), most=None),
             entry=loss.entries[0].id,
             approved=approved,
         )

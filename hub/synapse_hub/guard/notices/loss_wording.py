@@ -5,22 +5,15 @@ The text is produced when the notice is delivered, and names only the files whos
 are for their owner.
 """
 
-import os
-from contextlib import closing, suppress
 from typing import assert_never
 
 from synapse_git.base import repo_paths, texts
-from synapse_git.base.errors import CheckoutError
-from synapse_git.history.recovery import losses, stale_saves
-from synapse_git.history.recovery.loss_ids import LossId
+from synapse_git.history.recovery import loss_advice, losses, stale_saves
 from synapse_git.history.recovery.losses import Loss
-from synapse_git.history.recovery.recover import Archive
-from synapse_git.history.recovery.reversal import Reversals
 from synapse_git.history.recovery.stale_saves import Correction
 from synapse_git.history.storage import location
 from synapse_git.history.storage.records import COMMIT_REWRITE
 from synapse_git.history.storage.store import Store
-from synapse_git.repo.git_objects import GitObjects
 from synapse_hub.guard.notices import stash_wording
 from synapse_hub.guard.sessions.notice_kinds import LinesLost
 from synapse_hub.guard.sessions.notices import NoticeText
@@ -28,9 +21,6 @@ from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.watch.histories import Histories
 
 _PUT_BACK = "It was put back at once"
-# Limits for the trial merges in `_unmergeable`. For more files than this, the suggested command names a directory.
-_MAX_TRIED_FILES = 10
-_MAX_TRIED_BYTES = 200_000
 _MAX_NAMED_FILES = 20
 _CORRECTIONS = {
     Correction.REMOVED: "removed lines of yours",
@@ -138,41 +128,4 @@ def _corrections(store: Store, loss: Loss) -> str:
 
 
 def _way_back(store: Store, common_dir: str, loss: Loss) -> str:
-    """Return advice with the commands that restore the lost changes.
-
-    The commands never use ``--force``, which would also revert the new changes that came with the loss.
-    """
-    blocked = _unmergeable(store, common_dir, loss)
-    mergeable = loss._replace(entries=[stored for stored in loss.entries if stored.path not in blocked])
-    by_hand = loss._replace(entries=[stored for stored in loss.entries if stored.path in blocked])
-    advice = []
-    if mergeable.entries:
-        advice.append(mergeable.way_back())
-    if by_hand.entries:
-        advice.append(
-            f"The lost lines cannot be merged into {by_hand.files()}, so copy them by hand. "
-            f"Write the saved version beside it: {by_hand.command()} --beside"
-        )
-    return "\n".join(advice)
-
-
-def _unmergeable(store: Store, common_dir: str, loss: Loss) -> set[str]:
-    """Return the files that a plain ``synapse-git recover`` would refuse to restore now. If in doubt, omit the file."""
-    blocked: set[str] = set()
-    kept = loss.kept
-    if len(kept) > _MAX_TRIED_FILES or not os.path.isdir(common_dir):
-        return blocked
-    tried = {path for path in kept if _is_small_file(f"{loss.root}/{path}") and kept[path].size <= _MAX_TRIED_BYTES}
-    if not tried:
-        return blocked
-    with suppress(CheckoutError), closing(GitObjects(common_dir)) as objects:
-        reversals = Reversals(store, objects)
-        archive, loss_id = Archive(store, common_dir), LossId.of(loss.entries)
-        for version in archive.lost(lambda lost: lost.root == loss.root and lost.path in tried, loss=loss_id):
-            if reversals.of(version) is None:
-                blocked.add(version.path)
-    return blocked
-
-
-def _is_small_file(path: str) -> bool:
-    return os.path.isfile(path) and os.path.getsize(path) <= _MAX_TRIED_BYTES
+    return loss_advice.way_back(store, common_dir, loss, on_one_line=False)

@@ -21,7 +21,7 @@ from synapse_git.base.errors import CheckoutError, SynapseError
 from synapse_git.changes.uncommitted import summary as work_summary
 from synapse_git.changes.uncommitted.summary import Summary
 from synapse_git.history.lines.writers import YOU
-from synapse_git.history.recovery import losses
+from synapse_git.history.recovery import loss_advice, losses
 from synapse_git.history.storage import location
 from synapse_git.history.storage.store import Store
 from synapse_git.protocol.overview import LossRow
@@ -210,14 +210,14 @@ def _from_history(env: Mapping[str, str], place: Location, *, with_losses: bool 
         return CheckoutDetails(unrecorded=True)
     try:
         with closing(Store(folder)) as store:
-            lost = _losses(store, root) if with_losses else ()
+            lost = _losses(store, place.repository, root) if with_losses else ()
             return CheckoutDetails(work_summary.by_writer(store, root), lost, unrecorded=not store.worktree_at(root))
     except (SynapseError, OSError) as error:
         return CheckoutDetails(problem=str(error))
 
 
-def _losses(store: Store, root: str) -> tuple[LossRow, ...]:
-    lost = [_loss(one) for one in losses.recent(store) if one.root == root]
+def _losses(store: Store, repository: str, root: str) -> tuple[LossRow, ...]:
+    lost = [_loss(store, repository, one) for one in losses.recent(store) if one.root == root]
     lost += [_lost_commits(one) for one in lost_commits.recent(store) if one.root == root]
     lost.sort(key=lambda loss: loss.at, reverse=True)
     return tuple(lost[:_MAX_LOSSES])
@@ -234,12 +234,12 @@ def _lost_commits(loss: lost_commits.LostCommits) -> LossRow:
     )
 
 
-def _loss(loss: losses.Loss) -> LossRow:
+def _loss(store: Store, repository: str, loss: losses.Loss) -> LossRow:
     return LossRow(
         at=int(loss.at),
         by=loss.writer.name,
         of=[name or YOU for name in loss.victims],
         paths=shown_paths(loss.paths),
         total=len(loss.paths),
-        fix=loss.way_back(),
+        fix=loss_advice.way_back(store, repository, loss),
     )

@@ -227,23 +227,25 @@ class Places:
 
     def _task(self, claim: Claim) -> ClaimRow:
         paths = [show(from_wire(path)) for path in islice(claim.paths, SHOWN_PATHS)]
-        return ClaimRow(claim.task_id, texts.safe(claim.note), claim.owner, self._title(claim), paths, len(claim.paths))
+        parts = self._title_parts(claim)
+        row = ClaimRow(claim.task_id, texts.safe(claim.note), claim.owner, "", paths, len(claim.paths), parts)
+        return msgspec.structs.replace(row, title=row.local_title)
 
-    def _title(self, claim: Claim) -> str:
-        """Return a title such as ``login (review), until 14:30:00``.
+    def _title_parts(self, claim: Claim) -> list[str | int]:
+        """Return the pieces of a title such as ``login (review), until 14:30:00``. The time is a Unix time.
 
         A claim that has no chosen name, no special status and no process gets only its end, and only if it is explicit.
         """
-        end = "its command ends" if claim.process else texts.moment(claim.lease_expires_at + self._ahead)
+        end: list[str | int] = ["its command ends" if claim.process else int(claim.lease_expires_at + self._ahead)]
         if claim.until_merged:
-            end += ", or until merged"
+            end.append(", or until merged")
         has_status = claim.status != "claimed"
         if not texts.is_chosen(claim.task_id) and not has_status and not claim.process:
-            return f"until {end}" if claim.kind is ClaimKind.EXPLICIT else ""
+            return ["until ", *end] if claim.kind is ClaimKind.EXPLICIT else []
         name = texts.task(claim.task_id).removeprefix("task ")
         if has_status:
             name += f" ({texts.safe(claim.status)})"
-        return f"{name}, until {end}"
+        return [f"{name}, until ", *end]
 
     def _project_name(self, namespace: str) -> str:
         """Return the team's name, or the name of the repository's directory if the project has no team."""

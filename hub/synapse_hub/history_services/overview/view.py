@@ -33,7 +33,7 @@ from synapse_hub.history_services.overview.spelling import ViewSpelling, spelled
 from synapse_hub.service.scratch_worktrees import is_scratch
 from synapse_hub.service.services import Services
 from synapse_hub.service.shown_paths import SHOWN_PATHS
-from synapse_hub.service.team import colleagues_claims
+from synapse_hub.service.team import colleagues_claims, team_status
 from synapse_hub.service.worktrees import agents_in
 from synapse_hub.threads import in_own_thread
 
@@ -130,7 +130,16 @@ class Overview:
             activity=self._activity(),
             machines=self._machines(),
             unfinished=self._unfinished_tasks(),
+            team_warnings=self._team_warnings(),
         )
+
+    def _team_warnings(self) -> dict[str, str]:
+        """Say why a team does not work on this machine, for example because its owner is away, by the team's name."""
+        team, warnings = self._services.team, {}
+        for name in team.known():
+            if problem := team_status._problem(self._services, name, team.resolve(name)):
+                warnings[name] = texts.safe(f"{problem.detail}. {problem.fix}", most=None)
+        return warnings
 
     def _unfinished_tasks(self) -> list[Unfinished]:
         projects = {(entry.repository, entry.namespace) for entry in self._hub.state.worktrees.values()}

@@ -140,12 +140,14 @@ class MachineClaims:
         trees = sorted(tree for tree in self.state().trees if tree[0])
         return [claim for tree in trees for claim in self._own_in(tree) if not claim.revoked]
 
-    def of_all_machines(self, namespace: str) -> list[Claim]:
+    def of_all_machines(self, namespace: str, worktree: str = "") -> list[Claim]:
         """List the live claims that count in all checkouts of a project, whichever machine holds them.
+
+        Pass `NAMES_TREE` as ``worktree`` for the claims on names instead of those on files.
 
         On a member the list may be out of date. So it may be used to refuse a change, but not to permit one.
         """
-        now, tree = self._hub.now(), tree_key(namespace, "")
+        now, tree = self._hub.now(), tree_key(namespace, worktree)
         found = {claim.key: claim for claim in self.state().live_in(tree, now)}
         ownership = self._team.resolve(namespace)
         if ownership.kind == "remote":

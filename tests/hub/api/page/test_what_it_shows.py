@@ -6,7 +6,7 @@ import signal
 import pytest
 
 from tests.hub.api.page.daily_work import commit_all
-from tests.hub.api.page.visits import result
+from tests.hub.api.page.visits import WINDOWS, click_text, is_in_sight, result
 from tests.hub.team.hosts import pair
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
@@ -14,7 +14,6 @@ from tests.support import shop
 from tests.support.reviewing import link, start_agent, turn
 from tests.support.waiting import until
 
-WINDOWS = [(1280, 800), (390, 800)]
 LIST = "".join(f"item {letter}\n" for letter in "abcdefghij")
 NAME = "list-2  of 3.txt"
 
@@ -40,20 +39,6 @@ def lose_an_edit(box):
     with turn(agent, "Clean up"):
         agent.run_script(f"rm '{NAME}'")
     until(lambda: "recover" in box.done("synapse-git", "status"))
-
-
-def is_in_sight(page, selector):
-    box = page.run(f"document.querySelector('{selector}').getBoundingClientRect().toJSON()")
-    return box["height"] > 0 and box["top"] >= 0 and box["bottom"] <= page.run("innerHeight")
-
-
-def click_text(page, selector):
-    """Click at the start of an element that is no button."""
-    element = f"document.querySelector('{selector}')"
-    page.wait_until(f"Boolean({element})")
-    page.run(f"{element}.scrollIntoView({{block: 'center'}})")
-    box = page.run(f"{element}.getClientRects()[0].toJSON()")
-    page.click_at({"x": box["x"] + 5, "y": box["y"] + 5})
 
 
 def test_a_claim_without_a_task_shows_its_end_and_an_edit_does_not(box, project, chromium):

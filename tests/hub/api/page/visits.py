@@ -7,6 +7,9 @@ import httpx
 
 from tests.cli.status.views import overview
 
+# The sizes of a laptop's window and of a phone's.
+WINDOWS = [(1280, 800), (390, 800)]
+
 
 class Visit:
     """An HTTP client that has opened a link to the page, and sends that link's cookie and secret."""
@@ -62,3 +65,17 @@ def result(page, text):
 def dialog(page):
     """Wait until a dialog is open, and return its text."""
     return page.wait_until("document.querySelector('dialog[open]')?.textContent")
+
+
+def is_in_sight(page, selector):
+    box = page.run(f"document.querySelector('{selector}').getBoundingClientRect().toJSON()")
+    return box["height"] > 0 and box["top"] >= 0 and box["bottom"] <= page.run("innerHeight")
+
+
+def click_text(page, selector):
+    """Click at the start of an element that is no button."""
+    element = f"document.querySelector('{selector}')"
+    page.wait_until(f"Boolean({element})")
+    page.run(f"{element}.scrollIntoView({{block: 'center'}})")
+    box = page.run(f"{element}.getClientRects()[0].toJSON()")
+    page.click_at({"x": box["x"] + 5, "y": box["y"] + 5})

@@ -1,8 +1,10 @@
 // Draw the list of claims: which agent holds which paths. A "place" is a worktree.
 
+import { withCommand } from "./commands.js";
 import { fill, find, make } from "./dom.js";
 import { hue } from "./hues.js";
 import { keyOf, ownPlaces, ownProject } from "./selection.js";
+import { moment } from "./times.js";
 
 const MAX_PATHS = 3;
 
@@ -12,6 +14,9 @@ function pathsOf(claim, most) {
 	if (more > 0) return `${shown.join(", ")} and ${more} more`;
 	return shown.join(", ") || "everything";
 }
+
+/** Return the claim's name, status and end. A number among the parts is the time of its end, which is shown in the browser's time zone. */
+const titleOf = (claim) => claim.title_parts.map((part) => typeof part === "number" ? moment(part) : part).join("");
 
 function drawClaim(claim) {
 	const about = [claim.title, claim.where].filter(Boolean).join(" · ");
@@ -31,18 +36,21 @@ function rowsIn(places, view) {
 		for (const agent of place.agents) {
 			for (const task of agent.tasks) {
 				const rows = task.title ? named : others;
-				rows.push([`${keyOf(place)} ${task.task}`, { ...task, holder: agent.name, where }]);
+				rows.push([`${keyOf(place)} ${task.task}`, { ...task, title: titleOf(task), holder: agent.name, where }]);
 			}
 		}
 	}
 	return [...named, ...others];
 }
 
-/** Draw all claims, starting with those of the repository in which the user ran `synapse-git web`. */
+/** Draw all claims, starting with those of the repository in which the user ran `synapse-git web`. Warn if a team's claims may be out of date. */
 export function drawClaims(view) {
 	const own = [...ownProject(view), ...ownPlaces(view)], elsewhere = view.worktrees.filter((place) => !own.includes(place));
 	const rows = [...rowsIn(own, view), ...rowsIn(elsewhere, view)];
-	find("claims").hidden = !rows.length;
+	const warnings = Object.entries(view.team_warnings);
+	find("claims").hidden = !rows.length && !warnings.length;
+	find("held").hidden = !rows.length;
+	fill(find("team-warnings"), warnings, (warning) => make("p", {}, withCommand(warning)));
 	find("claim-count").textContent = rows.length;
 	fill(find("held"), rows, drawClaim);
 }

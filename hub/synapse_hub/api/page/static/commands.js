@@ -36,19 +36,29 @@ export function commandsFor(place, agent, part, file) {
 	].filter(Boolean);
 }
 
-/** Return the nodes for a text that may end with one of our commands. One click selects the whole command. */
+/** Return the nodes for a text that may end with a command, which gets a Copy button. One click on the command selects all of it. */
 export function withCommand(text) {
-	const start = text.search(/(?<=^|\s)synapse-git /);
-	return start < 0 ? [text] : [text.slice(0, start), make("code", { class: "command" }, text.slice(start))];
+	// A command other than ours must follow a colon, as in "Bring it back: cd ~/shop && git stash pop".
+	const start = text.search(/(?<=^|\s)synapse-git |(?<=: +)(cd|git|kill) /);
+	if (start < 0) return [text];
+	const code = make("code", { class: "command" }, text.slice(start));
+	return [text.slice(0, start), code, " ", copyButton(code)];
 }
 
 export function drawCommand([what, command]) {
-	const code = make("code", { title: command }, command), copy = make("button", { class: "button", "aria-label": `Copy: ${command}` }, "Copy");
+	const code = make("code", { title: command }, command);
+	return make("div", {}, make("span", {}, what), code, copyButton(code));
+}
+
+/** Create a button that copies the command in the element `code`. */
+function copyButton(code) {
+	const command = code.textContent;
+	const copy = make("button", { class: "button", "aria-label": `Copy: ${command}` }, "Copy");
 	copy.addEventListener("click", async () => {
 		getSelection().selectAllChildren(code); // if the browser refuses, it can still be copied by hand
 		await navigator.clipboard.writeText(command);
 		copy.textContent = "Copied";
 		setTimeout(() => copy.textContent = "Copy", 1500);
 	});
-	return make("div", {}, make("span", {}, what), code, copy);
+	return copy;
 }

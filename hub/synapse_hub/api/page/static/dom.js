@@ -25,6 +25,11 @@ export const badge = (text, tone = "") => make("span", { class: `badge ${tone}` 
 
 export const counts = (one) => make("span", { class: "counts" }, one.added || one.removed ? [make("ins", {}, `+${one.added}`), " ", make("del", {}, `−${one.removed}`)] : "");
 
+/** Focus `element`, unless something else has the focus. */
+function takeLostFocus(element) {
+	if (document.activeElement === document.body) element.focus({ preventScroll: true });
+}
+
 /**
  * Make the children of the element `place` match `items`, a list of `[key, item]` pairs. `draw(item, oldElement)` returns an item's element.
  * The element of an unchanged item is kept, with its focus and its selected text.
@@ -38,7 +43,7 @@ export function fill(place, items, draw) {
 		made.dataset.key = key;
 		made.drawn = text;
 		if (made === old) return made;
-		if (old && old === document.activeElement) queueMicrotask(() => made.focus({ preventScroll: true }));
+		if (old?.contains(document.activeElement)) queueMicrotask(() => takeLostFocus(made));
 		if (before.size && !old && made.matches("li:not(.item)")) made.classList.add("new");
 		return made;
 	});

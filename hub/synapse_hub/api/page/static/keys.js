@@ -7,8 +7,8 @@ import { focusedStop, focusStop, stops } from "./focus.js";
 
 // From left to right.
 const PANES = ["places", "parts", "review"];
-// Whether the focus was last in a list such as "Needs you", whose entries are not the changes that `u` and `r` act on.
-// This is remembered, because an entry loses the focus when it is redrawn.
+// Whether the focus was last in a list such as "Needs you", whose entries are not the changes that `u`, `r` and `v` act on.
+// This is remembered, because the focus is lost when its entry goes away.
 let isApart = false;
 
 export function onFocus(event) {
@@ -58,7 +58,8 @@ const COMMANDS = {
 	// Look only in the focused stop. If that hunk is already undone, `u` must not go on to undo its whole file or more.
 	u: () => isApart || press("undo", focusedStop() || find("summary")),
 	r: () => isApart || press("redo", focusedStop(), find("summary"), find("result")),
-	v: () => press("seen", find("summary")),
+	// In "Needs you", dismiss the item that has the focus. The changes on the screen may be another agent's.
+	v: () => press("seen", isApart ? document.activeElement.closest(".item") : find("summary")),
 	f: foldAll,
 	Escape: closeResult,
 };

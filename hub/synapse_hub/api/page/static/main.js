@@ -36,8 +36,11 @@ function draw() {
 function showConnection(isLive) {
 	document.body.classList.toggle("offline", !isLive);
 	find("offline").hidden = isLive;
-	find("state").className = isLive ? "" : "off";
-	find("state").textContent = isLive ? "live" : "not connected";
+	let state = "live";
+	if (!isLive) state = "not connected";
+	else if (Object.keys(hubView.team_warnings).length) state = "cut off from the team";
+	find("state").className = state === "live" ? "" : "off";
+	find("state").textContent = state;
 }
 
 async function loadRights() {
@@ -66,7 +69,13 @@ function update(event) {
 	draw();
 }
 
+/** Tell the styles how tall the header is. Its lines wrap, and whatever else sticks to the top of the window must stay below it. */
+function measureHeader() {
+	document.documentElement.style.setProperty("--header-height", `${find("header").offsetHeight}px`);
+}
+
 hideLink();
+new ResizeObserver(measureHeader).observe(find("header"));
 listenToControls();
 addEventListener("redraw", draw);
 addEventListener("keydown", onKey);

@@ -2,13 +2,13 @@
 
 import { actionButton, markSeen } from "./actions.js";
 import { withCommand } from "./commands.js";
-import { fill, find, make } from "./dom.js";
+import { button, fill, find, make } from "./dom.js";
 import { canAct } from "./link.js";
 import { keyOf, option, rowsOf } from "./selection.js";
 import { ago } from "./times.js";
 import { visible } from "./words.js";
 
-const KINDS = { question: "asks you", error: "failed", waiting: "blocked", loss: "lost work", stashed: "in the stash", stalled_landing: "stalled", failed_landing: "not landed", conflict: "conflict", finished: "to review", message: "message" };
+const KINDS = { question: "asks you", error: "failed", waiting: "blocked", loss: "lost work", claim: "work at risk", stashed: "in the stash", stalled_landing: "stalled", failed_landing: "not landed", conflict: "conflict", finished: "to review", message: "message" };
 
 // An item's `marks` are what the Seen button sends to the server to dismiss the item.
 const hasMarks = (item) => Object.keys(item.marks).length > 0;
@@ -20,9 +20,26 @@ function drawItem(item) {
 	const text = item.choice ? option({}, item.choice, false, item.text) : item.text;
 	const detail = item.detail && make("div", { class: "detail" }, isFinished ? `“${item.detail}”` : item.detail);
 	const advice = item.advice && !(isFinished && item.choice) && make("span", { class: "advice" }, withCommand(item.advice));
-	return make("li", { class: `item ${item.kind}` }, make("span", { class: "kind" }, KINDS[item.kind]), make("div", {}, text, detail, advice),
+	return make("li", { class: `item ${item.kind}`, tabindex: -1 }, make("span", { class: "kind" }, KINDS[item.kind]), make("div", {}, text, detail, advice),
 		make("span", { class: "since" }, item.where && `${visible(item.where)} · `, ago(item.at)),
-		item.canDismiss && actionButton("Seen", { "aria-label": `Seen: ${item.text}` }, () => markSeen([item])));
+		item.canDismiss && actionButton("Seen", { "data-action": "seen", "aria-label": `Seen: ${item.text}` }, () => markSeen([item])));
+}
+
+/** Draw the header's button for the `number` items of one kind. It leads to the first of them. */
+function drawUrgentKind({ kind, number }) {
+	const label = number > 1 ? `${KINDS[kind]} (${number})` : KINDS[kind];
+	const goToItem = () => {
+		const item = find("items").querySelector(`.item.${kind}`);
+		item.scrollIntoView({ block: "start" });
+		item.focus({ preventScroll: true });
+	};
+	return button({ class: kind, "aria-label": `Needs you: ${label}` }, goToItem, make("span", { class: "kind" }, label));
+}
+
+/** Name the urgent items in the header, which stays in sight when the list is scrolled away. A turn to review can wait. */
+function drawUrgent(items) {
+	const byKind = Map.groupBy(items.filter((item) => item.kind !== "finished"), (item) => item.kind);
+	fill(find("urgent"), [...byKind].map(([kind, ofKind]) => [kind, { kind, number: ofKind.length }]), drawUrgentKind);
 }
 
 export function drawNeeds(view, names) {
@@ -33,6 +50,7 @@ export function drawNeeds(view, names) {
 		return [item.id, { ...item, choice, canDismiss: canDismiss(item), advice: item.advice_anywhere, where: names.size > 1 && names.get(item.repository) }];
 	});
 	fill(find("items"), items, drawItem);
+	drawUrgent(view.needs_you);
 	find("needs").hidden = !items.length;
 	find("dismiss").hidden = !view.needs_you.some((item) => hasMarks(item) && !canDismiss(item));
 }

@@ -4,7 +4,7 @@ import { counts, fill, find, make } from "./dom.js";
 import { hue } from "./hues.js";
 import { chosen, isUncertain, keyOf, option, ownPlaces, ownProject, rowsOf } from "./selection.js";
 import { ago } from "./times.js";
-import { count, few, visible } from "./words.js";
+import { count, few, total, visible } from "./words.js";
 
 /** Draw `path`, the first of `number` files, followed by a count of the others. */
 function file(path, number) {
@@ -23,17 +23,35 @@ function drawState(agent) {
 	return make("span", { class: "since" }, at ? ago(at) : "");
 }
 
+const everything = () => make("span", { class: "at" }, "everything");
+
+/** Draw a claim's note, with the paths that it is about. */
+function drawNote(claim) {
+	const paths = claim.files ? file(claim.paths[0], claim.files) : everything();
+	return make("span", { class: "claim" }, paths, make("span", { class: "note" }, claim.note));
+}
+
+/** Sum up the files that the agent has changed, or else those of its claims without a note. Return null if there are none. */
+function drawFiles(agent) {
+	const unexplained = agent.tasks.filter((claim) => !claim.note);
+	if (unexplained.some((claim) => !claim.files)) return everything();
+	if (agent.work.files) return file(agent.work.first[0].path, agent.work.files);
+	if (!unexplained.length) return null;
+	// The agent's own `paths` begin with the last edited file, but they cover all of its claims.
+	if (unexplained.length === agent.tasks.length) return file(agent.paths[0], agent.files);
+	return file(unexplained[0].paths[0], total(unexplained, "files"));
+}
+
 function drawAgent(agent) {
 	const work = agent.work;
-	const files = agent.everything ? make("span", { class: "at" }, "everything")
-		: work.files ? file(work.first[0].path, work.files) : agent.files ? file(agent.paths[0], agent.files) : null;
+	const files = drawFiles(agent);
 	const more = [
-		...agent.tasks.map((task) => task.note && make("span", {}, task.note)),
+		...agent.tasks.filter((claim) => claim.note).map(drawNote),
 		agent.wanted.length && make("b", {}, `${few(agent.wanted)} ${agent.wanted.length === 1 ? "is" : "are"} waiting`),
 		...agent.waits.map((one) => make("b", {}, `waiting for ${one.for}: ${few(one.paths) || "everything"}`)),
 		agent.messages && make("span", {}, `${count(agent.messages, "message")} unread`),
 	].filter(Boolean);
-	const isIdle = agent.state ? agent.state === "ended" : !files;
+	const isIdle = agent.state ? agent.state === "ended" : !work.files && !agent.tasks.length;
 	return option({ class: isIdle ? "row idle" : "row", ...hue(agent.name) }, { worktree: agent.worktree, name: agent.name, part: "", file: "" }, agent.current,
 		make("span", { class: "who", title: agent.name }, agent.name || "no agent"), counts(work), drawState(agent),
 		agent.task ? make("span", { class: "task", title: agent.task }, agent.task) : files,

@@ -8,7 +8,7 @@ import { fill, fillSelect, find, make } from "./dom.js";
 import { loadedDiff, loadedTurns } from "./hub.js";
 import { canAct, isReadOnly } from "./link.js";
 import { choose, chosen, isUncertain, keyOf, redraw, rowsOf } from "./selection.js";
-import { ago, clock } from "./times.js";
+import { ago, moment } from "./times.js";
 import { defaultPart, drawFacts, drawParts, partsOf } from "./turns.js";
 import { count, visible } from "./words.js";
 
@@ -73,7 +73,7 @@ function unseenIn(view, place, part) {
 function claimsOf(agent) {
 	if (!agent.tasks.length) return "Nothing to review.";
 	const more = agent.files > agent.paths.length ? ` and ${agent.files - agent.paths.length} more` : "";
-	return `Claimed since ${clock(agent.since)}: ${agent.everything ? "everything" : agent.paths.join(", ") + more}`;
+	return `Claimed since ${moment(agent.since)}: ${agent.everything ? "everything" : agent.paths.join(", ") + more}`;
 }
 
 function noteOn(place, agent, turns, part, diff) {

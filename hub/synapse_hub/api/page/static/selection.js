@@ -24,7 +24,8 @@ export function option(attributes, choice, current, ...children) {
 	return button({ ...attributes, "aria-current": current && "true" }, select, ...children);
 }
 
-export const keyOf = (place) => place.worktree || place.project;
+// A row of claims that count in a whole project has no worktree of its own: its `worktree` is "", or "names" for claims on names.
+export const keyOf = (place) => place.project + place.worktree;
 /** Return true for a row whose changes may be by any of several authors, such as "claude-1 or you". */
 export const isUncertain = (agent) => agent.name.includes(" or ");
 const NOBODY = { name: "", state: "", work: { files: 0 }, tasks: [], waits: [], wanted: [] };
@@ -37,7 +38,7 @@ export function ownPlaces(view) {
 	return view.worktrees.filter((place) => place.repository === own?.repository);
 }
 
-/** Return the row with the claims that count in that repository's whole project, such as the colleagues' claims, as a list of at most one. */
+/** Return the rows with the claims that count in that repository's whole project, such as the colleagues' claims. */
 export const ownProject = (view) => view.worktrees.filter((place) => place.project && place.project === view.project);
 
 /**
