@@ -50,7 +50,7 @@ def find(context: Context, here: Checkout | None) -> Warnings:
     warnings = Warnings([], [], seen_at)
     _add_teams(warnings, context, here)
     if here:
-        settings = guard_settings.read(here)
+        settings = guard_settings.read(here, with_base=False)
         warnings.other.extend(settings.problems)
         if unjoined := guard_settings.unjoined_team(here, settings.policy):
             warnings.other.append(unjoined)

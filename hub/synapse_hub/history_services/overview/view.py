@@ -137,7 +137,7 @@ class Overview:
         """Say why a team does not work on this machine, for example because its owner is away, by the team's name."""
         team, warnings = self._services.team, {}
         for name in team.known():
-            if problem := team_status._problem(self._services, name, team.resolve(name)):
+            if problem := team_status.problem(self._services, name, team.resolve(name)):
                 warnings[name] = texts.safe(f"{problem.detail}. {problem.fix}", most=None)
         return warnings
 

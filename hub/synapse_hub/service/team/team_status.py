@@ -100,12 +100,12 @@ def _namespace(services: Services, name: str, tokens: Sequence[OpenInvitation]) 
         remotes=known.remotes,
         members=entry.members if entry and entry.owner == services.team.id else (),
         detail=ownership.refusal.detail if ownership.refusal else "",
-        problem=_problem(services, name, ownership),
+        problem=problem(services, name, ownership),
         read_only_until=[token.expires_at for token in tokens if token.namespace == name],
     )
 
 
-def _problem(services: Services, name: str, ownership: Ownership) -> TeamProblem | None:
+def problem(services: Services, name: str, ownership: Ownership) -> TeamProblem | None:
     """Return the problem that keeps the team ``name`` from working on this machine, if there is one."""
     if ownership.refusal:
         return TeamProblem("nobody_grants", ownership.refusal.detail, ownership.refusal.fix)
