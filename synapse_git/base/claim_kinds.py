@@ -7,6 +7,10 @@ from enum import Enum
 
 from synapse_git.base import constants
 
+# A change of a file with Git's attribute `lockable` takes a claim whose task begins with this. The claim is no kind of
+# its own, since it counts as explicit.
+LOCKABLE_PREFIX = "lockable:"
+
 
 class ClaimKind(Enum):
     """The way in which a claim was taken. The value is the prefix of the task's id."""
@@ -28,3 +32,8 @@ class ClaimKind(Enum):
 
 
 _BY_PREFIX = {kind.value: kind for kind in ClaimKind}
+
+
+def is_lockable(task_id: str) -> bool:
+    """Return true if a change of a lockable file has taken this task's claim."""
+    return task_id.startswith(LOCKABLE_PREFIX)

@@ -77,6 +77,8 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         other_files: the claimed files of the branches whose ``is_work`` is false.
         is_incomplete: the report lacks work that a later holder of the claim cannot find. Either ``files`` had no room
             for all pushed work, or the claim was handed to another agent while it had further work.
+        further_files: those ``files`` that have further work, or None if that is not known file by file. Only a claim
+            on lockable files has this, since each of its files leaves it by itself.
     """
 
     base: str = ""
@@ -86,6 +88,7 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     branches: tuple[ReportedBranch, ...] | None = None
     other_files: tuple[ReportedFile, ...] = ()
     is_incomplete: bool = False
+    further_files: tuple[ReportedFile, ...] | None = None
 
     @property
     def all_files(self) -> tuple[ReportedFile, ...]:
@@ -102,6 +105,13 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         """Whether the holder has work, and ``files`` lists all of it. Only then can others prove that it is merged."""
         return bool(self.files) and not self.has_further_work
 
+    @property
+    def finished_paths(self) -> set[str]:
+        """The files without further work, which others can prove to be merged one by one."""
+        if self.further_files is None:
+            return set()
+        return {file.version.path for file in self.files} - {file.version.path for file in self.further_files}
+
     def agrees_with(self, other: WorkReport | None) -> bool:
         """Return true if the reports are equal. If either comes from 0.18.0, compare only what that release keeps."""
         if other and None in (self.branches, other.branches):
@@ -116,12 +126,12 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         return len(self.all_files) <= MAX_REPORTED_FILES and len(msgspec.json.encode(self)) <= MAX_REPORT_BYTES
 
     def shortened(self) -> WorkReport:
-        """Return a report that `fits`: drop ``other_files``, then halve ``files`` as needed, then drop branches.
+        """Return a report that `fits`: drop the lists that a check can do without, halve ``files``, drop branches.
 
         A check still recognises a dropped file if the report names its branch, and the checking repository has the
         branch's commit.
         """
-        report = self if self.fits() else replace(self, other_files=())
+        report = self if self.fits() else replace(self, other_files=(), further_files=None)
         while not report.fits():
             if report.files:
                 half = report.files[: len(report.files) // 2]
@@ -142,5 +152,6 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         """Return true if the report `fits`, and other machines can safely pass its fields to Git."""
         has_valid_base = self.base.isprintable() and not self.base.startswith("-")
         commits = [self.base_commit, *(branch.commit for branch in self.branches or ())]
-        has_valid_ids = all(map(_OID.fullmatch, commits)) and all(file.is_valid() for file in self.all_files)
+        files = (*self.all_files, *(self.further_files or ()))
+        has_valid_ids = all(map(_OID.fullmatch, commits)) and all(file.is_valid() for file in files)
         return has_valid_base and has_valid_ids and self.fits()

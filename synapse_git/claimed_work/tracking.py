@@ -79,6 +79,7 @@ class Work(msgspec.Struct):
         surveyed: those ``git_dirs`` that `survey` has seen.
         pushes: the holder's latest push of claimed files to each remote branch, by its name there.
         has_further_work: what the last report said of this repository. It is read once the repository is gone.
+        drops_deleted: unmerged work that no branch has any more counts as given up, as for lockable files.
     """
 
     git_dirs: set[str] = set()
@@ -90,6 +91,7 @@ class Work(msgspec.Struct):
     surveyed: set[str] = set()
     pushes: dict[str, Push] = {}
     has_further_work: bool = False
+    drops_deleted: bool = False
 
 
 class Unmerged(NamedTuple):
@@ -213,6 +215,21 @@ def head_of(git_dir: str) -> str:
     return LOCAL + branch if branch else reflogs.head_ref(refs.common_dir(git_dir), git_dir)
 
 
+def begin(git_dir: str) -> Work:
+    """Return the `Work` of a change of lockable files that is made in a checkout now, on its present branch."""
+    ref, stashes = head_of(git_dir), refs.stash(refs.common_dir(git_dir))
+    return Work(git_dirs={git_dir}, granted_on=ref, branches={ref: ""}, older_stashes=stashes, drops_deleted=True)
+
+
+def include(work: Work, other: Work) -> None:
+    """Let ``work`` also track the checkouts, branches and stash entries of ``other``, a result of `begin`."""
+    # A look may have come before the claim's first change was noted, and taken a later moment for the grant.
+    if not work.drops_deleted:
+        work.granted_on, work.older_stashes, work.drops_deleted = other.granted_on, other.older_stashes, True
+    work.git_dirs |= other.git_dirs
+    work.branches = other.branches | work.branches
+
+
 def earlier_pushes(now: Branches, covered: Covered) -> dict[str, Push]:
     """Return a clone's unmerged pushes of claimed files, so that the holder's earlier pull requests pass."""
     merged = [f"^{line.published.commit}" for line in now.lines.by_name.values()]
@@ -303,8 +320,8 @@ def survey(work: Work, now: Branches, covered: Covered, elsewhere: Collection[tu
         _note_stacked(work, now, ref, covered)
     work.pushes = {name: push for name, push in work.pushes.items() if now.unmerged_push(push, covered)}
     for ref, change in work.changes.items():
-        # The work of a deleted branch stays in `Work.changes`.
-        if now.tip(ref):
+        # The work of a deleted branch stays in `Work.changes`, or else goes on in the branches that have it.
+        if now.tip(ref) or work.drops_deleted:
             _note_moved(work, now, ref, change.tip)
     for local, pushed in work.branches.items():
         work.branches[local] = now.pushed(local) or pushed
@@ -318,8 +335,17 @@ def survey(work: Work, now: Branches, covered: Covered, elsewhere: Collection[tu
         if not change.files or any(goes_on_here) or any(goes_on_elsewhere):
             del work.changes[ref]
     by_ref = {ref: now.unmerged(ref, change, covered) for ref, change in work.changes.items()}
+    if work.drops_deleted:
+        _drop_deleted(work, now, by_ref)
     unmerged = {*(by_ref[ref] or change).files for ref, change in work.changes.items()}
     return Survey({*change.files for change in work.changes.values()}, unmerged, by_ref)
+
+
+def _drop_deleted(work: Work, now: Branches, by_ref: dict[str, Unmerged | None]) -> None:
+    """Remove the deleted branches with unmerged files from ``work`` and ``by_ref``."""
+    for ref, unmerged in list(by_ref.items()):
+        if not now.tip(ref) and (unmerged or work.changes[ref]).files:
+            del work.changes[ref], by_ref[ref]
 
 
 def _follow(work: Work, now: Branches, ref: str, branch: BranchWork, covered: Covered) -> None:

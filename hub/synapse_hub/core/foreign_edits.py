@@ -95,15 +95,16 @@ def claims_at(state: State, namespace: str, worktree: str, now: float) -> Claims
     """Return a function that finds the live claims that overlap a path.
 
     The function looks in the checkout first. If there are none, it looks in the shared tree, whose claims apply to all
-    checkouts.
+    checkouts. This machine's lockable claims are left out, since no change here violates them.
     """
     trees = [(tree, state.tree(tree_key(namespace, tree))) for tree in (worktree, "")]
 
     def live_claims_at(path: str) -> Sequence[Claim]:
         for tree, root in trees:
             keys = path_index.overlapping(root, comparable(tree, [path])[0])
-            if live := [claim for key in dict.fromkeys(keys) if (claim := state.live(key, now))]:
-                return live
+            live = filter(None, (state.live(key, now) for key in dict.fromkeys(keys)))
+            if found := [claim for claim in live if not claim.is_lockable_here]:
+                return found
         return ()
 
     return live_claims_at

@@ -27,7 +27,7 @@ async def judge(services: Services, namespace: str, worktree: str, changes: Sequ
     state, now, wall_now = services.hub.state, services.hub.now(), time.time()
     tree = tree_key(namespace, worktree)
     activity = services.checkouts.activity(tree)
-    holders = (claim.owner for claim in services.claims.in_worktree(worktree))
+    holders = (claim.owner for claim in services.claims.in_worktree(worktree) if not claim.is_lockable)
     present = frozenset({*holders, *activity.present(wall_now)})
     checkout = JudgedCheckout(
         namespace,

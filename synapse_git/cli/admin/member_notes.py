@@ -36,7 +36,8 @@ def find(context: Context, teams: list[str]) -> Iterator[Diagnosis]:
 
 def _has_read_only_lockables(here: Checkout) -> bool:
     """Return true if Git LFS has made the lockable files read-only, or will do so at the next checkout."""
-    if not lfs.is_used(here.common_dir):
+    # A team that has turned our claims on these files off may rely on the locks of Git LFS.
+    if not lfs.is_used(here.common_dir) or not settings.LOCKABLE.is_on(here.settings):
         return False
     listed = git.run(["-C", here.root, "ls-files", "-z", _LOCKABLE], git.scrubbed(os.environ))
     paths = os.fsdecode(listed).split("\0")[:-1]

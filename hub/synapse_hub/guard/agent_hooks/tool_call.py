@@ -409,6 +409,9 @@ class ToolCall:
         allowed.note_staging()
         if intent.is_edit:
             self._edits = stages.edit_claims.announce(run, intent.edits) | self._edits
+            # Claim lockable files first. If a colleague was quicker, the edit's own claim is then refused.
+            for here, paths in allowed.lockable:
+                stages.edit_claims.lockable.before_edit(self.agent, here, paths)
             stages.edit_claims.take(self.agent, allowed.to_claim, shared)
         return allowed
 

@@ -7,19 +7,18 @@ the report to the other hubs. With it, they can prove the merge while the holder
 
 `tracking` and `reporting` read Git. This module decides when to take such a "look": only after a ref, a claimed file or
 the claim has changed. It never fetches. Start reading at `MergeWatch.poll`, which calls `_follow` for a claim of this
-machine, and `_prove` for a claim of another machine.
+machine, and `_prove` for a claim of another machine. The files of a "lockable" claim, which a change of a file with
+that attribute takes, leave it one by one: see `leaving_files`.
 """
 
 import logging
 import os
-import threading
 import time
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent import futures
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field
-from functools import cache, partial
+from functools import partial
 from typing import override
 
 from msgspec.structs import replace
@@ -32,108 +31,35 @@ from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, HUB_AGENT, MAX_N
 from synapse_git.base.errors import SynapseError
 from synapse_git.claimed_work import reporting, tracking
 from synapse_git.claimed_work.report import WorkReport
-from synapse_git.claimed_work.tracking import Branches, Push, Work
+from synapse_git.claimed_work.tracking import Branches, Work
 from synapse_git.repo import checkout, guard_settings, operations, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.core import notices
-from synapse_hub.core.claim import Claim, TaskKey, comparable
+from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.core.events import Event, MessageSent
+from synapse_hub.guard.claims import leaving_files
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.claims.finished import Occasion
+from synapse_hub.guard.claims.watched_claims import Findings, Leaving, Round, Watched, covered_files
 from synapse_hub.guard.claims.work_file import WorkFile
 from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.service.known_merges import KnownMerges
 from synapse_hub.service.services import Services
 from synapse_hub.service.team import claim_work
-from synapse_hub.threads import in_own_thread, in_thread
+from synapse_hub.service.team.claim_records import paths_of
+from synapse_hub.threads import in_background, in_own_thread, in_thread
 
 # How long a check waits for the proof of a merge. After that, the claim still counts for that check.
 _CATCH_UP_S = CLIENT_DEADLINE_SECONDS / 4
 # How long a push waits for its report to reach the team's owner.
 _REPORT_S = CLIENT_DEADLINE_SECONDS / 5
 _MAX_REMEMBERED_REPORTS = 1000
+# How long a lockable file stays claimed for an edit of which no hook reports the end. The user may have to approve it.
+_EXPECTED_S = 600.0
 
 log = logging.getLogger("synapse_hub")
-
-
-@dataclass
-class _Watched:
-    """One claim, with its `Work` by the common dir of each repository.
-
-    Attributes:
-        noted: what the holder has done since the last look: a git dir, and the ref and id of a commit, if any.
-        pushed: the pushes since the last look: a common dir, and the pushes by the name of the remote branch.
-        scope: the claim's paths when the clones were last searched for earlier pushes.
-        stamp: what the last look depended on, such as the state of the refs. None forces a new look.
-        ends_at_merge: the claim has ``--until-merged``, or its repository has ``releaseOn merge``.
-        report, is_merged: the results of the last look.
-        kept_by: the unmerged branches and a few uncommitted files that the last look has found, for ``status``.
-        proved: another machine's claim, as it was when its report proved the merge.
-        delivered: the last report that was sent to the owner, or None if that request failed.
-        request: the latest request to the hub that has granted the claim.
-    """
-
-    works: dict[str, Work] = field(default_factory=dict)
-    lock: threading.Lock = field(default_factory=threading.Lock)
-    noted: list[tuple[str, str, str]] = field(default_factory=list)
-    pushed: list[tuple[str, dict[str, Push]]] = field(default_factory=list)
-    scope: object = None
-    stamp: object = None
-    looked_at: float = 0.0
-    ends_at_merge: bool = False
-    report: WorkReport | None = None
-    kept_by: dict[str, list[str]] | None = None
-    is_merged: bool = False
-    proved: Claim | None = None
-    delivered: WorkReport | None = None
-    request: futures.Future[str] | None = None
-
-    def starts_look(self, stamp: object) -> bool:
-        """Return true if ``stamp`` calls for a new look, and drop the last proof in that case."""
-        if stamp == self.stamp:
-            return False
-        self.stamp, self.looked_at, self.is_merged = stamp, time.time(), False
-        return True
-
-    def has_news(self, claim: Claim) -> bool:
-        """Return true if the owner, which has granted ``claim``, lacks something of the last look's report."""
-        if not self.report or claim.report in (None, self.report):
-            return False
-        # An owner that runs 0.18.0 drops some fields, so its copy never becomes equal.
-        return not (self.report == self.delivered and self.report.agrees_with(claim.report))
-
-
-@dataclass
-class _Findings:
-    """What a look has found in all repositories. Files are spelled as in claims.
-
-    Attributes:
-        opened: the checkouts in which the work is done, or else one checkout of each repository.
-        branches: the branches with ``unmerged`` files.
-        changed: the claimed files that the work has changed, whether merged or not.
-    """
-
-    opened: list[Checkout] = field(default_factory=list)
-    reports: list[WorkReport] = field(default_factory=list)
-    branches: set[str] = field(default_factory=set)
-    changed: set[str] = field(default_factory=set)
-    unmerged: set[str] = field(default_factory=set)
-    uncommitted: set[str] = field(default_factory=set)
-
-
-class _Round:
-    """What one poll has read, so that each repository is read once for all claims."""
-
-    def __init__(self) -> None:
-        self.stamp = cache(refs.all_refs_stamp)
-        self._branches: dict[str, Branches] = {}
-
-    def branches(self, here: Checkout) -> Branches:
-        if here.common_dir not in self._branches:
-            self._branches[here.common_dir] = Branches(here)
-        return self._branches[here.common_dir]
 
 
 class MergeWatch(KnownMerges):
@@ -149,12 +75,16 @@ class MergeWatch(KnownMerges):
         self._checkouts = checkouts
         self._ends = ends
         self._file = WorkFile(state)
-        self._watched = defaultdict(_Watched, {key: _Watched(works) for key, works in self._file.read().items()})
+        self._watched = defaultdict(Watched, {key: Watched(works) for key, works in self._file.read().items()})
         # The namespaces (projects) in which a claim ends with a merge.
         self._awaited = set[str]()
         # The last report of each claim of this machine, by the text of the message that will announce its merge.
         self._reports_by_notice: dict[str, WorkReport] = {}
         self._merged_files: dict[str, frozenset[str]] = {}
+        # Until when a change of each lockable file is expected, by namespace and path.
+        self._expected: dict[tuple[str, str], float] = {}
+        # These are called before files leave a lockable claim, and again if that request is repeated. They may block.
+        self.before_freeing: list[Callable[[Claim, Leaving], None]] = []
         services.hub.subscribe(self._hear_of_merges)
 
     # ---- what the services ask ----
@@ -205,7 +135,11 @@ class MergeWatch(KnownMerges):
         for claim in self._own():
             # A `tree` without a worktree means that the claim applies to all checkouts of the project.
             counts_here = claim.key in taken_here or claim.tree == (here.namespace(), "")
-            if counts_here and _covered(claim, here.outer, paths) and (claim.report or _ends_at_merge(claim, here)):
+            if (
+                counts_here
+                and covered_files(claim, here.outer, paths)
+                and (claim.report or _ends_at_merge(claim, here))
+            ):
                 # The holder may go on in another worktree than the one in which she took the claim. There, only her own
                 # changes count as work.
                 if claim.key in taken_here or _works_for(claim, writers):
@@ -242,7 +176,7 @@ class MergeWatch(KnownMerges):
         now = Branches(here)
         pushes = {name: now.push(source, name, old, new) for source, name, old, new in updates}
         for claim in claims:
-            covered = partial(_covered, claim, here)
+            covered = partial(covered_files, claim, here)
             if relevant := {name: push for name, push in pushes.items() if now.unmerged_push(push, covered)}:
                 unheard.add(claim.key)
                 self._watched[claim.key].pushed.append((here.common_dir, relevant))
@@ -251,7 +185,7 @@ class MergeWatch(KnownMerges):
             with self._looking_at(claim, watched, _REPORT_S) as may_look:
                 if may_look:
                     watched.stamp = None
-                    self._follow(claim, watched, _Round())
+                    self._follow(claim, watched, Round())
                     # An older report that is under way must not overtake this one.
                     futures.wait(filter(None, [watched.request]), _REPORT_S)
                     self._send_report(claim, watched)
@@ -269,6 +203,58 @@ class MergeWatch(KnownMerges):
                 for namespace in self._awaited & {self._checkouts.at(root).namespace()}:
                     self._poll_briefly(namespace)
 
+    # ---- lockable files, whose paths are spelled as in claims ----
+
+    def expect(self, namespace: str, paths: Collection[str]) -> None:
+        """Keep lockable files in their claim until `stop_expecting`, even if a look finds no change of them."""
+        self._expected |= {(namespace, path): time.time() + _EXPECTED_S for path in paths}
+
+    def stop_expecting(self, namespace: str, paths: Collection[str]) -> None:
+        for path in paths:
+            self._expected.pop((namespace, path), None)
+
+    def _expected_in(self, claim: Claim) -> set[str]:
+        now, paths = time.time(), paths_of(claim) if claim.is_lockable else ()
+        return {path for path in paths if self._expected.get((claim.namespace, path), 0.0) > now}
+
+    def note_work(self, key: TaskKey, work: Work, paths: Collection[str]) -> bool:
+        """Note where files of a lockable claim were changed. Return true if one of them may be leaving it right now."""
+        watched = self._watched[key]
+        watched.begun.append(work)
+        # Do this before reading `leaving`. Then either `_send` holds its request back, or the caller hears of it.
+        watched.stamp = None
+        is_leaving = not {*watched.leaving.merged, *watched.leaving.given_up}.isdisjoint(paths)
+        in_background(partial(self.poll, key[0]))
+        return is_leaving
+
+    def files_with_work(self, here: Checkout, work: Work, paths: set[str]) -> set[str]:
+        """Return those of the unclaimed ``paths`` that have unmerged ``work`` in the clone of ``here``."""
+
+        def covered(files: Collection[str]) -> set[str]:
+            return {file for file in files if here.spell(file) in paths}
+
+        now = Branches(here)
+        in_git = tracking.survey(work, now, covered).unmerged | tracking.put_aside(work, now, covered)
+        return paths & self._ends.unfinished(here).union(in_tree([*in_git], here))
+
+    def work_elsewhere(self, here: Checkout, paths: Collection[str]) -> Iterator[tuple[str, list[str]]]:
+        """Yield each place on this machine that has work on lockable ``paths`` which ``here`` lacks, with those paths.
+
+        A place is given in words, such as "on the branch draw". Stashed work is in no place.
+        """
+        for claim in self._own():
+            if not claim.is_lockable or claim.namespace != here.namespace() or not (held := claim.covered(paths)):
+                continue
+            watched = self._watched[claim.key]
+            git_dirs = {*work.git_dirs for work in (*watched.works.values(), *watched.begun)}
+            # A superproject's uncommitted files include those of its submodules.
+            for there in self._open(*sorted(git_dirs - {here.git_dir, here.outer.git_dir})):
+                if files := sorted(self._ends.unfinished(there).intersection(held)):
+                    yield f"in {repo_paths.show(there.root)}", files
+            for branch in watched.on_branches:
+                if files := leaving_files.lacking(here, branch, held):
+                    yield f"on the branch {repo_paths.show(branch.name)}", files
+
     # ---- looking at the repositories ----
 
     def _poll_briefly(self, namespace: str) -> None:
@@ -281,7 +267,7 @@ class MergeWatch(KnownMerges):
         With a ``namespace``, look only at its claims, and wait briefly until a merged claim has ended. Call this in a
         new thread each time. If a claim's disk hangs, later calls skip that claim.
         """
-        services, before, this_round = self._services, [*self._watched], _Round()
+        services, before, this_round = self._services, [*self._watched], Round()
         own = {claim.key: claim for claim in self._own() if claim.kind is ClaimKind.EXPLICIT or claim.key in before}
         claims = {claim.key: claim for claim in self._of_teams() if claim.until_merged} | own
         for key in before:
@@ -305,7 +291,7 @@ class MergeWatch(KnownMerges):
                         self._send(claim, watched, waits=bool(namespace))
 
     @contextmanager
-    def _looking_at(self, claim: Claim, watched: _Watched, timeout_s: float) -> Iterator[bool]:
+    def _looking_at(self, claim: Claim, watched: Watched, timeout_s: float) -> Iterator[bool]:
         """Yield true if the claim's lock was taken in time, and log the errors of the block."""
         is_locked = watched.lock.acquire(timeout=timeout_s)
         try:
@@ -342,7 +328,7 @@ class MergeWatch(KnownMerges):
         entries = self._services.hub.state.worktrees.values()
         return sorted({entry.repository for entry in entries if entry.namespace == namespace})
 
-    def _follow(self, claim: Claim, watched: _Watched, this_round: _Round) -> None:
+    def _follow(self, claim: Claim, watched: Watched, this_round: Round) -> None:
         """Look at a claim of this machine, unless nothing has changed."""
         trees = (claim.worktree, claim.origin, *self._services.claims.taken_in(claim))
         entries = filter(None, map(self._services.hub.state.worktrees.get, trees))
@@ -350,6 +336,11 @@ class MergeWatch(KnownMerges):
         git_dirs = {*map(checkout.at, roots), *(git_dir for git_dir, _, _ in watched.noted)}
         for git_dir in git_dirs:
             watched.works.setdefault(checkout.shared(git_dir), Work()).git_dirs.add(git_dir)
+        while watched.begun:
+            begun = watched.begun.pop(0)
+            (git_dir,) = begun.git_dirs
+            tracking.include(watched.works.setdefault(checkout.shared(git_dir), Work()), begun)
+            watched.stamp = None
         while watched.pushed:
             common_dir, pushes = watched.pushed.pop(0)
             watched.works.setdefault(common_dir, Work()).pushes.update(pushes)
@@ -357,13 +348,14 @@ class MergeWatch(KnownMerges):
         repositories = [(this_round.stamp(path), len(work.git_dirs)) for path, work in watched.works.items()]
         # The merge may be fetched in any clone of the project, so a change of refs in any of them calls for a look.
         clones = self._clones(claim.namespace) if claim.until_merged and claim.report else []
-        if watched.starts_look((claim.paths, claim.epoch, repositories, [*map(this_round.stamp, clones)])):
+        expected = self._expected_in(claim)
+        if watched.starts_look((claim.paths, claim.epoch, repositories, [*map(this_round.stamp, clones)], expected)):
             # If the look fails, nobody may prove the merge from an outdated report.
-            watched.report = claim.report and replace(claim.report, has_further_work=True)
-            self._look(claim, watched, this_round)
+            watched.report = claim.report and replace(claim.report, has_further_work=True, further_files=None)
+            self._look(claim, watched, Findings(uncommitted=set(expected)), this_round)
 
-    def _look(self, claim: Claim, watched: _Watched, this_round: _Round) -> None:
-        """Find the claim's work in each repository, and store the results in ``watched``.
+    def _look(self, claim: Claim, watched: Watched, found: Findings, this_round: Round) -> None:
+        """Find the claim's work in each repository, add it to ``found``, and store the results in ``watched``.
 
         Under ``releaseOn merge``, also end the claim on the paths whose work is merged.
         """
@@ -372,10 +364,10 @@ class MergeWatch(KnownMerges):
         if claim.report and watched.scope != claim.paths:
             watched.scope = claim.paths
             for clone in self._open_clones(self._clones(claim.namespace)):
-                if pushes := tracking.earlier_pushes(this_round.branches(clone), partial(_covered, claim, clone)):
+                if pushes := tracking.earlier_pushes(this_round.branches(clone), partial(covered_files, claim, clone)):
                     work = watched.works.setdefault(checkout.shared(clone.git_dir), Work())
                     work.pushes = pushes | work.pushes
-        found, present = _Findings(), [*filter(os.path.isdir, watched.works)]
+        present = [*filter(os.path.isdir, watched.works)]
         for common_dir in present:
             work = watched.works[common_dir]
             # The holder's worktree may have been removed, while its branch is still under review.
@@ -396,17 +388,22 @@ class MergeWatch(KnownMerges):
                 self._ends.end_merged(here, claim, found.changed, left, watched.looked_at)
 
     def _conclude(
-        self, claim: Claim, watched: _Watched, found: _Findings, present: Collection[str], this_round: _Round
+        self, claim: Claim, watched: Watched, found: Findings, present: Collection[str], this_round: Round
     ) -> None:
         """Set the results in ``watched`` from what was ``found`` in the repositories that are still ``present``."""
         gone = [work for path, work in watched.works.items() if path not in present and work.changes]
         if report := self._standing_report(claim, gone, found):
             # The work is in no clone here, so every clone is compared with the report below.
             present = []
+            if claim.is_lockable:
+                found.unmerged.update(file.version.path for file in report.files)
         elif found.reports:
             report = reporting.of_all_clones(found.reports)
             has_all_merged = bool(found.changed) and not (found.unmerged or found.uncommitted or gone)
-            watched.is_merged = claim.until_merged and has_all_merged
+            watched.is_merged = claim.until_merged and not claim.is_lockable and has_all_merged
+        elif claim.is_lockable and watched.works:
+            # The clones with the work were deleted before anything was pushed.
+            report = WorkReport(branches=())
         else:
             return
         has_further_work = report.has_further_work or bool(found.uncommitted)
@@ -414,22 +411,28 @@ class MergeWatch(KnownMerges):
         if claim.until_merged:
             uncommitted = [*map(repo_paths.show, sorted(found.uncommitted)[:MAX_NAMED_CONFLICTS])]
             watched.kept_by = {"branches": sorted(found.branches), "uncommitted": uncommitted}
+        # The holder may fetch the merge in a clone that has none of the work.
+        other_clones = set(self._clones(claim.namespace)) - {path for path in present if watched.works[path].changes}
+        if claim.is_lockable:
+            watched.report = replace(report, further_files=leaving_files.further_files(report, found)).shortened()
+            proved = leaving_files.of_report(claim, watched.report, self._open_clones(other_clones), this_round)
+            watched.leaving, watched.on_branches = leaving_files.of_holder(claim, found, proved), found.on_branches
         if claim.until_merged and claim.report and report.is_whole:
             self._reports_by_notice[notices.merged_claim(claim)] = report
             trim(self._reports_by_notice, _MAX_REMEMBERED_REPORTS)
-            # The holder may fetch the merge in a clone that has none of the work.
-            with_work = {path for path in present if watched.works[path].changes}
-            watched.is_merged |= self._is_merged_in({*self._clones(claim.namespace)} - with_work, report, this_round)
+            watched.is_merged |= not claim.is_lockable and self._is_merged_in(other_clones, report, this_round)
 
-    def _survey(self, claim: Claim, watched: _Watched, here: Checkout, now: Branches, found: _Findings) -> None:
+    def _survey(self, claim: Claim, watched: Watched, here: Checkout, now: Branches, found: Findings) -> None:
         """Add the claim's work in the repository of ``here`` to what was ``found``."""
-        work, covered = watched.works[checkout.shared(here.git_dir)], partial(_covered, claim, here)
+        work, covered = watched.works[checkout.shared(here.git_dir)], partial(covered_files, claim, here)
         for noted in [noted for noted in watched.noted if noted[0] in work.git_dirs]:
             watched.noted.remove(noted)
             tracking.note_commit(work, now, *noted[1:], covered)
         others = {path: other for path, other in watched.works.items() if other is not work and os.path.isdir(path)}
         elsewhere = {(path, change.tip) for path, other in others.items() for change in other.changes.values()}
         survey = tracking.survey(work, now, covered, elsewhere)
+        if claim.is_lockable:
+            leaving_files.note_branches(found, here, work, now, survey)
         in_use = [*self._open(*tracking.checkouts_with(work, now))]
         uncommitted = self._uncommitted(claim, in_use).union(in_tree([*tracking.put_aside(work, now, covered)], here))
         report = reporting.write(work, now, survey.by_ref, covered)
@@ -443,9 +446,9 @@ class MergeWatch(KnownMerges):
         found.opened += in_use or [here]
 
     def _uncommitted(self, claim: Claim, checkouts: Iterable[Checkout]) -> set[str]:
-        return {*_covered(claim, there.outer, self._ends.unfinished(there)) for there in checkouts}
+        return {*covered_files(claim, there.outer, self._ends.unfinished(there)) for there in checkouts}
 
-    def _standing_report(self, claim: Claim, gone: Sequence[Work], found: _Findings) -> WorkReport | None:
+    def _standing_report(self, claim: Claim, gone: Sequence[Work], found: Findings) -> WorkReport | None:
         """Return the claim's last report if it must stay in force, and otherwise None.
 
         This machine may not have the work if another agent (one of the claim's ``givers``) has handed the claim over,
@@ -466,19 +469,25 @@ class MergeWatch(KnownMerges):
         has_further_work = last.may_be_incomplete() or len(gone) > 1 or any(work.has_further_work for work in gone)
         return replace(last, has_further_work=has_further_work)
 
-    def _prove(self, claim: Claim, watched: _Watched, this_round: _Round) -> None:
+    def _prove(self, claim: Claim, watched: Watched, this_round: Round) -> None:
         """Compare the report of another machine's claim with each clone here, unless nothing has changed."""
         clones = self._clones(claim.namespace)
         is_due = watched.starts_look((claim.epoch, claim.report, [*map(this_round.stamp, clones)]))
-        if is_due and claim.report and claim.report.is_whole and self._is_merged_in(clones, claim.report, this_round):
+        if not is_due or not claim.report:
+            return
+        if claim.is_lockable:
+            watched.leaving = leaving_files.of_report(claim, claim.report, self._open_clones(clones), this_round)
+            if len(watched.leaving.merged) == len(claim.paths):
+                watched.proved = claim
+        elif claim.report.is_whole and self._is_merged_in(clones, claim.report, this_round):
             watched.is_merged, watched.proved = True, claim
 
-    def _is_merged_in(self, clones: Collection[str], report: WorkReport, this_round: _Round) -> bool:
+    def _is_merged_in(self, clones: Collection[str], report: WorkReport, this_round: Round) -> bool:
         return any(reporting.proves_merge(report, this_round.branches(here)) for here in self._open_clones(clones))
 
     # ---- telling the hub that has granted the claim ----
 
-    def _send_report(self, claim: Claim, watched: _Watched) -> None:
+    def _send_report(self, claim: Claim, watched: Watched) -> None:
         """Start sending the last look's report to the owner, without waiting for the answer."""
 
         async def deliver(report: WorkReport) -> str:
@@ -489,19 +498,35 @@ class MergeWatch(KnownMerges):
         if watched.report:
             watched.request = self._loop.start(deliver(watched.report))
 
-    def _send(self, claim: Claim, watched: _Watched, *, waits: bool) -> None:
+    def _send(self, claim: Claim, watched: Watched, *, waits: bool) -> None:
         """Send the last look's result, if the claim does not show it yet. The next poll repeats a failed request."""
         # A `revoked` claim has already been ended from another machine.
         if not claim.revoked and (watched.request is None or watched.request.done()):
             if watched.is_merged:
                 watched.request = self._loop.start(claim_work.end_as_merged(self._services, claim))
+            # Without a stamp, a file has changed since the look.
+            elif (watched.leaving.merged or watched.leaving.given_up) and watched.stamp is not None:
+                self._free(claim, watched)
             elif watched.has_news(claim):
                 self._send_report(claim, watched)
         # A check that follows at once must find the claim ended, so wait for that. The time counts from the look, so
         # that later checks do not wait again while the owner is away.
-        until = watched.looked_at + _CATCH_UP_S if waits and watched.is_merged else 0.0
-        while time.time() < until and any(live.key == claim.key for live in (*self._own(), *self._of_teams())):
+        until = watched.looked_at + _CATCH_UP_S if waits and (watched.is_merged or watched.leaving.merged) else 0.0
+        while time.time() < until and self._is_unchanged(claim):
             time.sleep(0.05)
+
+    def _is_unchanged(self, claim: Claim) -> bool:
+        return any((live.key, live.epoch) == (claim.key, claim.epoch) for live in (*self._own(), *self._of_teams()))
+
+    def _free(self, claim: Claim, watched: Watched) -> None:
+        """Start freeing the merged files of a lockable claim, or else those that are given up."""
+        leaving = watched.leaving
+        for listener in self.before_freeing:
+            listener(claim, leaving)
+        if leaving.merged:
+            watched.request = self._loop.start(claim_work.end_as_merged(self._services, claim, leaving.merged))
+        else:
+            watched.request = self._loop.start(claim_work.give_up(self._services, claim, leaving.given_up))
 
 
 def _works_for(claim: Claim, writers: Collection[str]) -> bool:
@@ -516,10 +541,3 @@ def _works_for(claim: Claim, writers: Collection[str]) -> bool:
 
 def _ends_at_merge(claim: Claim, here: Checkout) -> bool:
     return claim.until_merged or guard_settings.read(here).policy.release_on(claim.task_id) == Occasion.MERGE.value
-
-
-def _covered(claim: Claim, here: Checkout, files: Collection[str]) -> set[str]:
-    """Return the ``files`` of ``here`` that are under the paths of ``claim``."""
-    scope, listed = set(claim.scope()), [*files]
-    pairs = zip(listed, comparable(claim.worktree, in_tree(listed, here)), strict=True)
-    return {file for file, spelled in pairs if not scope.isdisjoint(repo_paths.upwards(spelled))}

@@ -52,7 +52,9 @@ def _committers_claims(services: Services, here: Checkout, commit: Ending) -> li
     on_this_worktree = claims.state().live_in(("", here.tree()), services.hub.now())
     found = []
     for claim in (*on_this_worktree, *on_all_worktrees):
-        if _may_be_by_holder(commit, claim) and claim.kind is ClaimKind.EXPLICIT and claim.covered(commit.files):
+        # If the new name of a lockable file is lockable too, the commit itself has claimed it.
+        follows_renames = claim.kind is ClaimKind.EXPLICIT and not claim.is_lockable
+        if follows_renames and _may_be_by_holder(commit, claim) and claim.covered(commit.files):
             found.append(claim)
     return found
 

@@ -120,7 +120,7 @@ class Briefing:
             claims.pop(claim.key, None)
         for claim in claims.values():
             is_starters = any(agent_names.related(claim.owner, starter) for starter in starters)
-            if not (claim.revoked or is_starters or self._sessions.is_held_for(agent, claim)):
+            if not (claim.revoked or claim.is_lockable_here or is_starters or self._sessions.is_held_for(agent, claim)):
                 yield claim
 
     def _listing(self, agent: str, home: Checkout, held: Sequence[Claim]) -> list[str]:

@@ -1,7 +1,7 @@
 """Tell the hub that grants a claim about the work under it: its report, its renames, and its merge.
 
 The functions work on a team's owner, on a member, and without a team. Call them on the event loop. None retries.
-`send_report` and `end_as_merged` return '' on success, and otherwise the reason of the refusal, such as STALE_EPOCH.
+Those with a result return '' on success, and otherwise the reason of the refusal, such as STALE_EPOCH.
 """
 
 from collections.abc import Collection
@@ -11,7 +11,15 @@ from synapse_git.base.repo_paths import paths_to_wire
 from synapse_git.claimed_work.report import WorkReport
 from synapse_hub.core import notices
 from synapse_hub.core.claim import Claim
-from synapse_hub.core.commands import EndMerged, FollowRename, HubCommand, ReportWork, SendMessage
+from synapse_hub.core.commands import (
+    EndMerged,
+    FollowRename,
+    ReleaseClaim,
+    ReportWork,
+    SendMessage,
+    TakeClaim,
+    TaskCommand,
+)
 from synapse_hub.core.events import made_from
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.service.services import Services
@@ -31,15 +39,30 @@ async def send_report(services: Services, claim: Claim, report: WorkReport) -> s
     return refusal.reason if refusal else ""
 
 
-async def end_as_merged(services: Services, claim: Claim) -> str:
-    """End a claim that lasts until its work is merged, and have its holder told.
+async def take(services: Services, command: TakeClaim) -> str:
+    """Take or widen a shared claim for a change in the checkout ``command.origin``."""
+    if refusal := await _submit(services, command):
+        return refusal.reason
+    await services.claims.note_taken((command.namespace, command.task_id), command.origin, command.paths or ())
+    return ""
+
+
+async def give_up(services: Services, claim: Claim, paths: Collection[str]) -> str:
+    """Release some ``paths`` of a claim of this machine, whose changes were discarded."""
+    refusal = await _submit(services, made_from(claim, ReleaseClaim, agent=claim.owner, paths=tuple(sorted(paths))))
+    await services.claims.refresh()
+    return refusal.reason if refusal else ""
+
+
+async def end_as_merged(services: Services, claim: Claim, paths: Collection[str] = ()) -> str:
+    """End a claim that lasts until its work is merged, or only some of its ``paths``, and have its holder told.
 
     For another machine's claim, the proof must rest on ``claim.report``. The owner refuses if that has changed.
     """
     # A member's state has only its own claims, whereas the owner's has those of all machines.
     names = services.team.names
     is_own = claim.key in services.claims.state().claims and names.host(claim.owner) == names.me
-    command = made_from(claim, EndMerged, agent=claim.owner if is_own else _PROVER)
+    command = made_from(claim, EndMerged, agent=claim.owner if is_own else _PROVER, paths=tuple(sorted(paths)) or None)
     refusal = await _submit(services, command)
     await services.claims.refresh()
     return refusal.reason if refusal else ""
@@ -60,7 +83,7 @@ async def add_renamed(services: Services, claim: Claim, paths: Collection[str], 
     await services.transact(SendMessage(agent=HUB_AGENT, to=claim.owner, body=text))
 
 
-async def _submit(services: Services, command: HubCommand) -> Refusal | None:
+async def _submit(services: Services, command: TaskCommand) -> Refusal | None:
     await services.peer_feeds.wait_for_feeds(command.namespace)
     ownership = services.team.resolve(command.namespace)
     return ownership.refusal or await services.forwarder.submit(ownership.remote_owner, command)

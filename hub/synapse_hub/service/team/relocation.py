@@ -77,6 +77,10 @@ async def _move_claim(services: Services, claim: Claim, entry: RegisterWorktree,
         if claim.kind is ClaimKind.AUTOMATIC and claim.namespace != local_namespace(namespace):
             await namespace_change.move(services, claim, local_namespace(namespace), local_tree(services, claim))
         return
+    # Changes from before the join claim no lockable file in the team.
+    if claim.is_lockable and services.claims.is_in_team(namespace) and not services.claims.is_in_team(claim.namespace):
+        await services.claims.end(claim)
+        return
     refusal = await namespace_change.move(services, claim, namespace, _new_tree(services, claim, namespace))
     if refusal is None:
         report["moved"].append(claim.task_id)

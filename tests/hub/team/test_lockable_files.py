@@ -1,0 +1,402 @@
+"""A change of a file with Git's attribute ``lockable`` claims it, until the change is merged or given up."""
+
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from synapse_git.base.constants import MAX_CLAIMS_PER_AGENT
+from synapse_git.client import hub_client
+from tests.faults.scale import long_only
+from tests.hub.team.hosts import Host, join, origin, pair, start_team, switch
+from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
+from tests.support.box import Box
+from tests.support.hooking import allowed, refused
+from tests.support.releases import RELEASES, Installation
+from tests.support.waiting import settle, until
+
+GALLERY = """
+echo '*.png lockable' >.gitattributes; echo 'build/' >.gitignore
+echo boat >boat.png; echo dock >dock.png; echo gull >Gull.png
+git add -A; git -c synapse.guard.lockable=false commit -qm gallery; git push -q
+"""
+
+
+def sh(host, script, **given):
+    return host.done("sh", "-ec", script, **given)
+
+
+def on_the_forge(host, script):
+    """Run ``script`` in a fresh clone without the guard, and push its main."""
+    forge = host.home / "forge"
+    shutil.rmtree(forge, ignore_errors=True)
+    host.done("git", "clone", "-q", host.done("git", "remote", "get-url", "origin").strip(), forge)
+    sh(host, f"{script}\ngit push -q origin main", cwd=forge)
+
+
+def lockable_claims(host):
+    claims = hub_client.claims(host.env)
+    return [claim for claim in claims if claim["task_id"].startswith("lockable:") and claim["status"] != "revoked"]
+
+
+def claimed(host):
+    return {*claim["paths"] for claim in lockable_claims(host)}
+
+
+def settled(owner, member):
+    """Return the claimed lockable files, once both hubs have acted on all that has happened."""
+    settle(member, member, owner)
+    return claimed(owner)
+
+
+def start_gallery(*hosts):
+    on_the_forge(hosts[0], GALLERY)
+    for host in hosts:
+        host.done("git", "pull", "-q")
+        settle(host)
+
+
+@pytest.fixture(scope="module")
+def running(tmp_path_factory):
+    root = tmp_path_factory.mktemp("lockable")
+    with Box(root / "box") as box, pair(box, root, "--edits", "warn") as hosts:
+        start_gallery(*hosts)
+        for host in hosts:
+            host.done("synapse-git", "agents", "install", "claude")
+        yield hosts
+
+
+@pytest.fixture
+def team(running):
+    """The owner, and a member on the new branch draw. All work is discarded afterwards, which must end all claims."""
+    owner, member = running
+    for host in running:
+        host.done("git", "pull", "-q")
+    member.done("git", "switch", "-qc", "draw")
+    yield running
+    for host in running:
+        script = """
+        git reset -q --hard; git clean -fdq; git switch -q main; git reset -q --hard origin/main; git stash clear
+        git branch --format='%(refname:short)' | grep -vx main | xargs git branch -qD || true
+        git push -q origin :draw || true; git fetch -q --prune
+        """
+        sh(host, script, env={"SYNAPSE_OVERRIDE": "the test is over"})
+    until(lambda: not claimed(owner))
+    settle(owner, member)
+
+
+def test_a_save_claims_only_lockable_files_that_are_not_ignored(team):
+    owner, member = team
+    for path in ("boat.png", "src/a.py", "build/out.png"):
+        member.write(path)
+    assert settled(owner, member) == {"boat.png"}
+    refused(owner.commit("boat.png", "ana"), "boat.png")
+
+
+def test_each_discarded_file_leaves_by_itself(team):
+    owner, member = team
+    sh(member, "echo more | tee -a boat.png dock.png")
+    until(lambda: claimed(owner) == {"boat.png", "dock.png"})
+    member.done("git", "restore", "boat.png")
+    until(lambda: claimed(owner) == {"dock.png"})
+
+
+def test_a_stash_keeps_the_claim_and_refuses_nobody_here(team):
+    owner, member = team
+    member.write("boat.png")
+    until(lambda: claimed(owner))
+    member.done("git", "stash", "-q")
+    assert settled(owner, member) == {"boat.png"}
+    member.done("git", "switch", "-q", "main")
+    agent = SimulatedAgent.started(member, route=OwnProcess)
+    assert agent.write("boat.png").ok
+    assert "Others have claimed" not in agent.heard()
+    agent.run("git restore boat.png")
+    agent.exit()
+
+
+def test_a_commit_claims_while_any_branch_has_it(team):
+    owner, member = team
+    sh(member, "echo more >>boat.png; git commit -qam boat")
+    assert settled(owner, member) == {"boat.png"}
+    sh(member, "git switch -q main; git branch -m draw sketch")
+    assert settled(owner, member) == {"boat.png"}
+
+
+def test_a_pull_merge_rebase_and_pick_claim_nothing(team):
+    owner, member = team
+    many = "mkdir many; for n in $(seq 600); do echo $n >many/$n.png; done; git add .; git commit -qm many"
+    on_the_forge(member, "git switch -qc side; echo side >>dock.png; git commit -qam side; git push -q origin side")
+    on_the_forge(member, many)
+    script = """
+    echo more >>src/a.py; git commit -qam source; git pull -q --rebase origin main; git fetch -q
+    git cherry-pick origin/side; git reset -q --hard HEAD~; git merge -q --no-edit origin/side
+    """
+    sh(member, script)
+    assert not settled(owner, member)
+    on_the_forge(member, "git rm -qr many; git commit -qm fewer")
+
+
+def test_a_pull_that_waits_for_a_download_claims_nothing(team):
+    owner, member = team
+    on_the_forge(member, "echo more | tee -a boat.png dock.png; git commit -qam both")
+    member.write(".git/info/attributes", "dock.png filter=slow\n")
+    arrived = member.home / "arrived"
+    download = f"filter.slow.smudge=until [ -e {arrived} ]; do sleep 0.1; done; cat"
+    with ThreadPoolExecutor() as pool:
+        pulling = pool.submit(member.done, "git", "-c", download, "pull", "-q", "origin", "main", timeout_s=120)
+        try:
+            until(lambda: "more" in sh(member, "cat boat.png || true"))
+            assert not settled(owner, member)
+        finally:
+            arrived.touch()
+        pulling.result()
+    member.write(".git/info/attributes", "")
+    assert not settled(owner, member)
+
+
+def test_a_colleague_frees_only_the_merged_files_without_further_work(team):
+    owner, member = team
+    sh(member, "echo more | tee -a boat.png dock.png Gull.png; git commit -qam three; git push -qu origin HEAD")
+    sh(member, "echo again | tee -a dock.png Gull.png; git commit -qm unpushed dock.png")
+    settle(member, member)
+    member.stop_hub()
+    on_the_forge(owner, "git merge -q --squash origin/draw; git commit -qm squashed")
+    owner.done("git", "pull", "-q")
+    until(lambda: claimed(owner) == {"dock.png", "Gull.png"})
+    allowed(owner.commit("boat.png", "ana"))
+    # The owner's own claim follows once the member has heard that its claim has ended.
+    settle(member)
+    until(lambda: "boat.png" in claimed(owner))
+
+
+def test_a_member_frees_a_merged_file_of_the_owner(team):
+    owner, member = team
+    sh(owner, "git switch -qc draw; echo more >>boat.png; git commit -qam boat; git push -qu origin HEAD")
+    owner.write("dock.png")
+    assert settled(member=owner, owner=owner) == {"boat.png", "dock.png"}
+    on_the_forge(owner, "git merge -q --squash origin/draw; git commit -qm squashed")
+    member.done("git", "fetch", "-q")
+    until(lambda: claimed(owner) == {"dock.png"})
+    assert not lockable_claims(member)
+
+
+def test_a_push_to_main_frees_the_file_without_a_message(team):
+    owner, member = team
+    member.done("synapse-git", "inbox")
+    member.done("synapse-git", "ack")
+    sh(member, "git switch -q main; echo more | tee -a boat.png dock.png; git commit -qm boat boat.png; git push -q")
+    assert settled(owner, member) == {"dock.png"}
+    settle(member)
+    assert "boat.png" not in member.done("synapse-git", "inbox")
+
+
+@pytest.mark.parametrize("edits", ["lock", "warn"])
+def test_an_edit_claims_before_it_runs_and_takes_its_own_claim_too(team, edits):
+    owner, member = team
+    switch(owner, edits)
+    settle(owner, member)
+    agent = SimulatedAgent.started(member, route=OwnProcess)
+    declined = agent.begin_edit(member.repo / "dock.png")
+    assert settled(owner, member) == {"dock.png"}
+    agent.end(declined, failed=True)
+    assert agent.write("boat.png").ok
+    until(lambda: claimed(owner) == {"boat.png"})
+    assert [claim["paths"] for claim in hub_client.claims(member.env, agent=agent.name)] == [["boat.png"]]
+    colleague = SimulatedAgent.started(owner, route=OwnProcess)
+    assert colleague.write("boat.png", check=False).refusal
+    assert agent.run("synapse-git claim boat.png && git commit -qam boat && git push -qu origin HEAD").status == 0
+    assert "you changed" not in agent.heard_by_next_call()
+    agent.run("synapse-git release --all")
+    agent.exit()
+    colleague.exit()
+
+
+def test_only_a_checkout_with_all_of_the_work_may_go_on(team):
+    owner, member = team
+    other = member.repo.parent / "other"
+    member.done("git", "worktree", "add", "-qb", "other", other)
+    agent = SimulatedAgent.started(member, cwd=other, route=OwnProcess)
+    member.write("boat.png")
+    until(lambda: claimed(owner))
+    assert f"unmerged work in {member.repo}" in agent.write("boat.png", check=False).refusal
+    sh(member, "git commit -qam boat; echo more >>src/a.py; git commit -qam source")
+    settle(member)
+    assert "unmerged work on the branch draw" in agent.run("echo more >>boat.png", check=False).refusal
+    warned = allowed(member.run("sh", "-c", "echo mine >>boat.png; git commit -qam mine", cwd=other))
+    assert "unmerged work on the branch draw" in warned.err
+    member.done("git", "reset", "-q", "--hard", "draw~", cwd=other)
+    settle(member)
+    assert agent.write("boat.png").ok
+    agent.exit()
+    member.done("git", "worktree", "remove", "--force", other)
+
+
+def test_the_claim_follows_the_release_of_a_claim_that_covered_the_file(team):
+    owner, member = team
+    member.done("synapse-git", "claim", "boat.png", "dock.png", "Gull.png", "-t", "art")
+    sh(member, "echo more | tee -a boat.png dock.png Gull.png")
+    assert not settled(owner, member)
+    member.done("git", "restore", "Gull.png")
+    owner.done("synapse-git", "release", "dock.png", "--force", "--reason", "mine")
+    settle(owner, member)
+    member.done("synapse-git", "release", "-t", "art")
+    assert settled(owner, member) == {"boat.png"}
+
+
+@pytest.mark.parametrize(("status", "expected"), [(0, {"boat.png"}), (1, set())])
+def test_the_claim_follows_only_a_run_that_has_succeeded(team, status, expected):
+    owner, member = team
+    script = f"echo more >>boat.png; exit {status}"
+    assert member.synapse("run", "boat.png", "--", "sh", "-c", script).code == status
+    assert settled(owner, member) == expected
+
+
+def test_only_a_release_that_names_the_file_frees_it(team):
+    owner, member = team
+    sh(member, "echo more | tee -a boat.png dock.png")
+    until(lambda: claimed(owner) == {"boat.png", "dock.png"})
+    assert member.synapse("release").code != 0
+    member.done("synapse-git", "release", "--all")
+    advice = owner.synapse("claim", "boat.png").err.rpartition("(this is logged):")[2].splitlines()[0]
+    sh(owner, advice)
+    assert settled(owner, member) == {"dock.png"}
+    member.write("boat.png", "a new change\n")
+    until(lambda: claimed(owner) == {"boat.png", "dock.png"})
+
+
+def test_a_refused_file_is_claimed_only_by_a_new_change(team):
+    owner, member = team
+    owner.write("boat.png")
+    until(lambda: claimed(owner))
+    sh(member, "echo more | tee -a boat.png dock.png")
+    assert settled(owner, member) == {"boat.png", "dock.png"}
+    owner.done("git", "restore", "boat.png")
+    until(lambda: claimed(owner) == {"dock.png"})
+    assert settled(owner, member) == {"dock.png"}
+
+
+def test_a_further_claim_begins_after_512_files(team):
+    owner, member = team
+    sh(member, "mkdir icons; for n in $(seq 520); do echo $n >icons/$n.png; done; git add icons; git commit -qm icons")
+    settle(member)
+    assert sorted(len(claim["paths"]) for claim in lockable_claims(owner)) == [8, 512]
+
+
+def test_the_setting_turns_it_off(team):
+    owner, member = team
+    member.done("git", "config", "synapse.guard.lockable", "false")
+    sh(member, "echo more >>boat.png; git commit -qam boat")
+    assert not settled(owner, member)
+    member.done("git", "config", "--unset", "synapse.guard.lockable")
+
+
+def test_letter_case_is_ignored_where_git_ignores_it(team):
+    owner, member = team
+    member.done("git", "config", "core.ignoreCase", "true")
+    sh(member, "echo more >>Gull.png; git commit -qam gull; git push -qu origin HEAD; echo more >>dock.png")
+    assert settled(owner, member) == {"gull.png", "dock.png"}
+    refused(owner.commit("Gull.png", "ana"))
+    on_the_forge(owner, "git merge -q --squash origin/draw; git commit -qm squashed")
+    owner.done("git", "fetch", "-q")
+    until(lambda: claimed(owner) == {"dock.png"})
+    member.done("git", "config", "--unset", "core.ignoreCase")
+
+
+def test_a_commit_is_claimed_when_the_owner_is_back_also_after_a_switch_and_a_restart(team):
+    owner, member = team
+    owner.stop_hub()
+    sh(member, "echo more | tee -a boat.png dock.png; git commit -qm boat boat.png")
+    settle(member)
+    sh(member, "git restore dock.png; git switch -q main")
+    member.stop_hub()
+    settle(owner, member)
+    until(lambda: claimed(owner))
+    assert settled(owner, member) == {"boat.png"}
+
+
+@pytest.mark.skipif(not shutil.which("git-lfs"), reason="needs Git LFS")
+def test_a_file_in_git_lfs_is_claimed_until_its_merge(box, tmp_path):
+    with pair(box, tmp_path) as (owner, member):
+        sh(member, "git lfs install --local --skip-repo; git lfs track --lockable '*.psd'")
+        sh(member, "echo art >art.psd; git add .; git commit -qm art; git lfs push origin main; git push -q")
+        assert not settled(owner, member)
+        sh(member, "git switch -qc draw; chmod u+w art.psd; echo more >>art.psd")
+        assert settled(owner, member) == {"art.psd"}
+        member.done("git", "restore", "art.psd")
+        assert not settled(owner, member)
+        sh(member, "echo more >>art.psd; git commit -qam more; git lfs push origin draw; git push -qu origin HEAD")
+        assert settled(owner, member) == {"art.psd"}
+        member.stop_hub()
+        on_the_forge(owner, "git merge -q --squash origin/draw; git commit -qm squashed")
+        owner.done("git", "fetch", "-q")
+        until(lambda: not claimed(owner))
+
+
+def test_a_file_in_a_submodule_is_claimed_until_it_is_pushed_there(box, tmp_path):
+    with pair(box, tmp_path) as (owner, member):
+        art = box.init("art")
+        sh(box, GALLERY.replace("git push -q", "git clone -q --bare . ../art.git"), cwd=art)
+        member.done("git", "-c", "protocol.file.allow=always", "submodule", "add", "-q", f"{art}.git", "art")
+        sh(member, "git commit -qm art; synapse-git install")
+        settle(member)
+        member.write("art/boat.png")
+        until(lambda: claimed(owner) == {"art/boat.png"})
+        sh(member, "cd art; echo more >>dock.png; git commit -qam both")
+        assert settled(owner, member) == {"art/boat.png", "art/dock.png"}
+        sh(member, "cd art; git push -q")
+        until(lambda: not claimed(owner))
+
+
+def test_past_the_limit_on_claims_the_commit_advises_claiming_the_folder(box, repo):
+    for number in range(MAX_CLAIMS_PER_AGENT):
+        claim = {"agent": "ana", "namespace": "other", "task_id": f"t{number}", "paths": [f"{number}"]}
+        hub_client.command(box.env, "/v2/claim", claim)
+    box.write("art/.gitattributes", "*.png lockable\n")
+    box.write("art/boat.png")
+    box.done("git", "add", "art")
+    warning = allowed(box.git("commit", "-qm", "boat")).err
+    assert "nothing protects art/boat.png" in warning
+    box.done("synapse-git", "release", "-t", "t0", agent="ana")
+    sh(box, warning.partition("Claim their folder:")[2])
+    assert ["art"] in [claim["paths"] for claim in hub_client.claims(box.env)]
+
+
+@long_only
+def test_a_commit_claims_although_inotify_has_no_watches_left(box, repo):
+    limited = ("unshare", "-Ur", "sh", "-c", 'echo 1 >/proc/sys/user/max_inotify_watches && exec "$@"', "sh")
+    if not shutil.which("unshare") or box.run(*limited, "true").code:
+        pytest.skip("no user namespaces here")
+    box.stop_hub()
+    box.done(*limited, "synapse-git", "hub", "start")
+    box.write(".gitattributes", "*.png lockable\n")
+    sh(box, "git switch -qc draw; echo boat >src/boat.png; git add .; git commit -qm boat")
+    settle(box)
+    assert claimed(box) == {"src/boat.png"}
+
+
+def test_changes_from_before_the_join_claim_nothing(box, tmp_path):
+    with Host(tmp_path, "a") as owner, Host(tmp_path, "b") as member:
+        upstream = origin(box)
+        for host in (owner, member):
+            host.clone(upstream)
+        start_gallery(member)
+        sh(member, "git switch -qc draw; echo more >>boat.png; git commit -qam boat")
+        until(lambda: claimed(member) == {"boat.png"})
+        allowed(join(member, *start_team(owner)))
+        assert not settled(owner, member)
+
+
+def test_an_owner_that_runs_the_last_release_gets_no_lockable_claim(box, tmp_path):
+    with Host(tmp_path, "a") as owner, Host(tmp_path, "b") as member:
+        Installation(tmp_path / "program", RELEASES[-1]).activate(owner)
+        upstream = origin(box)
+        for host in (owner, member):
+            host.clone(upstream)
+        allowed(join(member, *start_team(owner)))
+        start_gallery(member)
+        sh(member, "echo more >>boat.png; git commit -qam boat")
+        settle(member)
+        assert not claimed(member)
+        assert "lockable files claim nothing" in member.synapse("doctor").text
