@@ -74,7 +74,7 @@ def note(here: Checkout, claimed: Collection[str], config: Config | None = None,
     with suppress(CheckoutError):
         # If `here` is a submodule, `outer` is its superproject. Claimed paths are relative to that.
         if base := find(here.outer, config):
-            paths = _newer_paths(here.outer, base.ref.commit, claimed or [repo_paths.ROOT])
+            paths = newer_paths(here.outer, base.ref.commit, claimed or [repo_paths.ROOT])
             shown = _with_new_names(here.outer, base.ref.commit, paths) if paths else ""
     if not base or not paths:
         return ""
@@ -105,7 +105,7 @@ def after_wait(here: Checkout, paths: Collection[str]) -> str:
     return GO_ON if here.project() is None else f"{_FETCH} {GO_ON}"
 
 
-def _newer_paths(here: Checkout, base_commit: str, claimed: Collection[str]) -> list[str]:
+def newer_paths(here: Checkout, base_commit: str, claimed: Collection[str]) -> list[str]:
     """List the files under ``claimed`` that the base has changed to a version which HEAD's branch has never had."""
     repository, scope = git.offline(here.root), set(claimed)
     if base_commit == refs.head(here.git_dir):

@@ -17,6 +17,7 @@ from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.repo_paths import WirePath
 from synapse_git.claimed_work.report import WorkReport
 from synapse_hub.core.claim import Claim, TaskKey
+from synapse_hub.core.merged_versions import MergedVersion
 
 
 class Event(msgspec.Struct, frozen=True, kw_only=True, gc=False, tag_field="kind"):
@@ -453,9 +454,14 @@ class ReportOwed(Event, frozen=True, tag="report_owed"):
 
 
 class ReportSettled(Event, frozen=True, tag="report_settled"):
-    """A queued report no longer has to be sent. ``number`` is the sequence number of its `ReportOwed` event."""
+    """A queued report no longer has to be sent. ``number`` is the sequence number of its `ReportOwed` event.
+
+    If ``versions`` is set, ``number`` is 0, and this hub has received a report of merged lockable files. That is no
+    kind of its own, since a standby hub of an earlier release could not read one. To such a hub, it changes nothing.
+    """
 
     number: int
+    versions: tuple[MergedVersion, ...] = ()
 
 
 class ClaimRevoked(EndEvent, frozen=True, tag="claim_revoked"):

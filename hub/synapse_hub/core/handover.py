@@ -20,8 +20,10 @@ from synapse_hub.core.events import (
     Event,
     NamespaceCeded,
     NamespaceInherited,
+    ReportSettled,
     event_from,
 )
+from synapse_hub.core.merged_versions import MergedVersion
 from synapse_hub.core.namespace_owners import contested_refusal
 from synapse_hub.core.refusals import Decided, Outcome, Refusal
 from synapse_hub.core.state import State
@@ -35,6 +37,7 @@ class Holdings(msgspec.Struct, frozen=True, kw_only=True):
         epoch: the highest fencing token that the sender has ever issued.
         answers: the stored answers to commands with idempotency keys.
         checkpoints: the checkpoints that ended claims have left, by task id.
+        versions: the merged versions of lockable files, oldest first.
     """
 
     now: float
@@ -42,6 +45,7 @@ class Holdings(msgspec.Struct, frozen=True, kw_only=True):
     claims: tuple[Claim, ...] = ()
     answers: tuple[CommandAnswered, ...] = ()
     checkpoints: dict[str, Any] = {}
+    versions: tuple[MergedVersion, ...] = ()
 
 
 class InheritNamespace(Command, frozen=True, kw_only=True):
@@ -99,7 +103,8 @@ def holdings_of(state: State, namespace: str, now: float) -> Holdings:
         if answer.get("namespace") == namespace
     )
     live = tuple(claim for claim in claims if claim.live(now))
-    return Holdings(now=now, epoch=state.epoch, claims=live, answers=answers, checkpoints=checkpoints)
+    merged = tuple(version for _, _, version in state.team.versions.items() if version.namespace == namespace)
+    return Holdings(now=now, epoch=state.epoch, claims=live, answers=answers, checkpoints=checkpoints, versions=merged)
 
 
 def decide_inherit(state: State, command: InheritNamespace, now: float) -> Outcome:
@@ -142,3 +147,5 @@ def _restored(namespace: str, holdings: Holdings, now: float) -> Iterator[Event]
         yield ClaimGranted(at=now, claim=claim.shifted(shift), cause="inherited")
     for answered in holdings.answers:
         yield msgspec.structs.replace(answered, at=now)
+    if versions := tuple(msgspec.structs.replace(version, at=version.at + shift) for version in holdings.versions):
+        yield ReportSettled(at=now, number=0, versions=versions)

@@ -10,7 +10,7 @@ import msgspec
 from synapse_git.base import texts
 from synapse_git.base.constants import LETTER_RETENTION_SECONDS, MAX_UNSENT_REPORTS
 from synapse_git.base.repo_paths import paths_to_wire
-from synapse_hub.core import commands, events
+from synapse_hub.core import commands, events, merged_versions
 from synapse_hub.core.expiring_map import ExpiringMap
 from synapse_hub.core.persistent_map import Map
 from synapse_hub.core.refusals import Refusal
@@ -38,15 +38,17 @@ class Governed(msgspec.Struct, frozen=True):
 
 
 class Team(msgspec.Struct, frozen=True):
-    """The owners of the namespaces, and the reports that are queued for them.
+    """The owners of the namespaces, the reports that are queued for them, and what was reported to this hub.
 
     Attributes:
         governed: the ownership of each namespace.
         reports: the reports that have not reached their owners yet, by the sequence number of their event.
+        versions: the merged versions of lockable files, in the projects whose claims this hub grants.
     """
 
     governed: Map[str, Governed] = Map()
     reports: ExpiringMap[int, events.ReportOwed] = ExpiringMap()
+    versions: merged_versions.MergedVersions = ExpiringMap()
 
     def elsewhere(self, namespace: str) -> bool:
         """Return true if another hub owns ``namespace``."""
@@ -123,7 +125,8 @@ def report_for_owner(
 def with_report(team: Team, number: int, event: events.ReportOwed | events.ReportSettled) -> Team:
     """Apply ``event``, whose sequence number is ``number``, to the queue of reports. A full queue drops its oldest."""
     if isinstance(event, events.ReportSettled):
-        return msgspec.structs.replace(team, reports=team.reports.without(event.number))
+        versions = merged_versions.added(team.versions, event.versions)
+        return msgspec.structs.replace(team, reports=team.reports.without(event.number), versions=versions)
     reports = team.reports.put(number, event.at, event, keep_s=LETTER_RETENTION_SECONDS, capacity=MAX_UNSENT_REPORTS)
     return msgspec.structs.replace(team, reports=reports)
 

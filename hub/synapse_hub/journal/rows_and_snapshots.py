@@ -24,6 +24,7 @@ from synapse_hub.core.events import (
     kind_of,
 )
 from synapse_hub.core.expiring_map import ExpiringMap
+from synapse_hub.core.merged_versions import MergedVersion
 from synapse_hub.core.names import Names
 from synapse_hub.core.namespace_owners import Governed, Team
 from synapse_hub.core.persistent_map import Map
@@ -143,6 +144,7 @@ class _Image(msgspec.Struct, frozen=True):
     keys: list[tuple[str, float, KeyPinned]] = []
     owed: list[tuple[int, float, ReportOwed]] = []
     failed_runs: list[tuple[tuple[str, str], float, None]] = []
+    versions: list[tuple[tuple[str, str, str], float, MergedVersion]] = []
     format: int = formats.SNAPSHOT
 
 
@@ -171,6 +173,7 @@ def capture(state: State, head: bytes) -> Snapshot:
         list(state.names.keys.items()),
         list(state.team.reports.items()),
         list(state.failed_runs.items()),
+        list(state.team.versions.items()),
     )
     body = msgspec.json.encode(image)
     return Snapshot(state.seq, head, hashlib.sha256(body).digest(), body)
@@ -193,7 +196,7 @@ def restore(snapshot: Snapshot) -> State:
         mail=messages.restored(image.mail),
         board=messages.restored_board(image.notes, image.offers),
         foreign_edits=ExpiringMap.of(image.foreign_edits),
-        team=Team(Map(image.governed), ExpiringMap.of(image.owed)),
+        team=Team(Map(image.governed), ExpiringMap.of(image.owed), ExpiringMap.of(image.versions)),
         names=Names(
             Map({bound.agent: bound for bound in image.live_names}),
             ExpiringMap.of(image.absent_names),

@@ -30,13 +30,15 @@ class LockableChanges:
     """Thread-safe. Methods block, and may raise `SynapseError`.
 
     Each of ``edit_checks`` gets an agent, a checkout, and the lockable files that the agent is about to write there,
-    spelled as in Git. It may raise `Denied`.
+    spelled as in Git. It may raise `Denied`. Each of ``save_checks`` gets the lockable files that the user has saved or
+    is committing, before they are claimed.
     """
 
     _claims: LockableClaims
     _merges: MergeWatch
     _sessions: Sessions
     edit_checks: list[Callable[[str, Checkout, list[str]], None]] = field(default_factory=list)
+    save_checks: list[Callable[[Checkout, list[str]], None]] = field(default_factory=list)
 
     def check_edit(self, agent: str, here: Checkout, paths: Sequence[str]) -> list[str]:
         """Return the lockable files among those that an agent is about to write. Raises: Denied.
@@ -68,6 +70,9 @@ class LockableChanges:
             if is_git_writing(here):
                 self._claims.postpone(here, in_tree(lockable, here))
                 return
+            by_user = {change.path for change in changes if not change.entry.writer.agents}
+            for check in self.save_checks:
+                check(here, sorted(by_user.intersection(lockable)))
             problem = self._work_elsewhere(here, lockable)
             for warning in filter(None, [problem, *self._claims.take(here, in_tree(lockable, here))]):
                 self._claims.tell_user(warning)
@@ -82,6 +87,8 @@ class LockableChanges:
         problem = self._work_elsewhere(here, lockable)
         if problem and not author.person and not overrides.reason(call.env):
             raise _refusal(problem)
+        for check in self.save_checks if author.person else ():
+            check(here, lockable)
         warnings = filter(None, [problem, *self._claims.take(here, in_tree(lockable, here))])
         return [f"warning: {warning}" for warning in warnings]
 

@@ -1,14 +1,19 @@
-"""Find the checkouts whose attributes name ``lockable``. The hub watches them even if nobody seems to work there."""
+"""Find the checkouts that the hub watches even if nobody seems to work there, since any save may be urgent.
+
+Either their attributes name ``lockable``, or a colleague's explicit claim counts in them.
+"""
 
 import os
 import threading
 from contextlib import suppress
 
 from synapse_git.base import os_paths
+from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.errors import SynapseError
 from synapse_git.repo import checkout, lockable_files, settings, unused_worktrees
 from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.service.services import Services
+from synapse_hub.service.team.colleagues_claims import reported
 from synapse_hub.service.worktrees import GUARD
 
 
@@ -19,7 +24,7 @@ class LockableCheckouts:
         self._polling = threading.Lock()
 
     def poll(self) -> None:
-        """Update `CheckoutMemory.lockable`. Call this in a new thread each time, since a disk may hang."""
+        """Update `CheckoutMemory.always_watched`. Call this in a new thread each time, since a disk may hang."""
         if not self._polling.acquire(blocking=False):
             return
         try:
@@ -27,13 +32,16 @@ class LockableCheckouts:
             # A worktree is registered only once somebody has worked there. But the hub watches all worktrees of a
             # repository together, apart from the dormant ones, so any registered worktree will do.
             repositories = set(filter(self._has_lockable, {entry.repository for entry in guarded}))
-            entries = [entry for entry in guarded if entry.repository in repositories]
+            # A claim with a `worktree` is on a name, and covers no file.
+            on_files = [claim for claim in reported(self._services) if not claim.worktree]
+            claimed = {claim.namespace for claim in on_files if claim.kind is ClaimKind.EXPLICIT}
+            entries = [entry for entry in guarded if entry.repository in repositories or entry.namespace in claimed]
             in_use = [
                 entry
                 for entry in entries
                 if not unused_worktrees.is_unused(checkout.at(os_paths.from_wire(entry.root)))
             ]
-            self._services.checkouts.lockable = {entry.worktree for entry in in_use}
+            self._services.checkouts.always_watched = {entry.worktree for entry in in_use}
         finally:
             self._polling.release()
 

@@ -32,7 +32,7 @@ from synapse_git.base.errors import SynapseError
 from synapse_git.claimed_work import reporting, tracking
 from synapse_git.claimed_work.report import WorkReport
 from synapse_git.claimed_work.tracking import Branches, Work
-from synapse_git.repo import checkout, guard_settings, operations, refs
+from synapse_git.repo import checkout, guard_settings, lockable_files, operations, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.core import notices
@@ -227,6 +227,10 @@ class MergeWatch(KnownMerges):
         in_background(partial(self.poll, key[0]))
         return is_leaving
 
+    def unfinished(self, key: TaskKey) -> frozenset[str]:
+        """Return the files of a claim in which the last look has found unmerged or uncommitted work."""
+        return watched.unfinished if (watched := self._watched.get(key)) else frozenset()
+
     def files_with_work(self, here: Checkout, work: Work, paths: set[str]) -> set[str]:
         """Return those of the unclaimed ``paths`` that have unmerged ``work`` in the clone of ``here``."""
 
@@ -406,6 +410,7 @@ class MergeWatch(KnownMerges):
             report = WorkReport(branches=())
         else:
             return
+        watched.unfinished = frozenset(found.unmerged | found.uncommitted)
         has_further_work = report.has_further_work or bool(found.uncommitted)
         watched.report = report = replace(report, has_further_work=has_further_work).shortened()
         if claim.until_merged:
@@ -502,6 +507,8 @@ class MergeWatch(KnownMerges):
         """Send the last look's result, if the claim does not show it yet. The next poll repeats a failed request."""
         # A `revoked` claim has already been ended from another machine.
         if not claim.revoked and (watched.request is None or watched.request.done()):
+            if claim.report and not claim.is_lockable and (watched.is_merged or watched.has_news(claim)):
+                self._note_arrivals(claim, claim.report)
             if watched.is_merged:
                 watched.request = self._loop.start(claim_work.end_as_merged(self._services, claim))
             # Without a stamp, a file has changed since the look.
@@ -514,6 +521,15 @@ class MergeWatch(KnownMerges):
         until = watched.looked_at + _CATCH_UP_S if waits and (watched.is_merged or watched.leaving.merged) else 0.0
         while time.time() < until and self._is_unchanged(claim):
             time.sleep(0.05)
+
+    def _note_arrivals(self, claim: Claim, report: WorkReport) -> None:
+        """Tell `before_freeing` which files of an ordinary claim's last report are merged. Some may be lockable."""
+        clones = self._open_clones(self._clones(claim.namespace))
+        with_lockable = [clone for clone in clones if lockable_files.is_used(clone.root, clone.git_dir)]
+        # A pushed version counts as merged even if the file has further work.
+        arrived = leaving_files.of_report(claim, replace(report, further_files=()), with_lockable, Round())
+        for listener in self.before_freeing:
+            listener(claim, arrived)
 
     def _is_unchanged(self, claim: Claim) -> bool:
         return any((live.key, live.epoch) == (claim.key, claim.epoch) for live in (*self._own(), *self._of_teams()))

@@ -89,6 +89,9 @@ class MoveNotices:
         # Ana claims a file and then pulls. If no other agent here may have moved HEAD, the move is no news to her.
         if len(movers := [*filter(self._work.may_move_head, agents)]) == 1:
             present.difference_update(movers)
+        # If no agent has moved HEAD, the user has.
+        if not movers:
+            present.discard(agent_names.person(self._sessions.env))
 
         def is_unaffected(holder: str) -> bool:
             # A project-wide claim applies in all worktrees. But when Ben only updates his own worktree, that does not

@@ -63,6 +63,7 @@ class Watched:
         report, is_merged: the results of the last look.
         leaving, on_branches: its further results for a claim on lockable files, which never ends as a whole.
         kept_by: the unmerged branches and a few uncommitted files that the last look has found, for ``status``.
+        unfinished: all files in which the last look has found unmerged or uncommitted work.
         proved: another machine's claim, as it was when its report proved the merge.
         delivered: the last report that was sent to the owner, or None if that request failed.
         request: the latest request to the hub that has granted the claim.
@@ -79,6 +80,7 @@ class Watched:
     ends_at_merge: bool = False
     report: WorkReport | None = None
     kept_by: dict[str, list[str]] | None = None
+    unfinished: frozenset[str] = frozenset()
     is_merged: bool = False
     leaving: Leaving = field(default_factory=Leaving)
     on_branches: list[BranchFiles] = field(default_factory=list)

@@ -100,8 +100,8 @@ class Notifications:
             # Notifications are off. If the user turns them on later, the items up to now must not all be shown.
             self._started = time.time()
             return
-        # Skip messages, because `follow` reports them.
-        new = [item for item in items if item.kind is not Kind.MESSAGE and _is_new(item, self._handled)]
+        # `follow` reports the messages, and `show_urgent` the warnings about claims.
+        new = [item for item in items if item.kind not in (Kind.MESSAGE, Kind.CLAIM) and _is_new(item, self._handled)]
         self._handled |= {item.key: item.at for item in new}
         trim(self._handled, _MAX_REMEMBERED)
         if recent := [item for item in new if item.at > self._started - _BEFORE_START_S]:
@@ -127,8 +127,18 @@ def _show_items(items: Sequence[Item]) -> None:
             # If this cannot be stored, the notification may be repeated after a restart.
             with suppress(CheckoutError):
                 marks.NOTIFIED.add(os.environ, {item.key: item.at})
-            title = worktree_rows.repository_names([item.repository])[item.repository]
-            _show(title, f"{item.text}: {item.detail}" if item.detail else item.text)
+            _show_item(item)
+
+
+def show_urgent(item: Item, values: Mapping[str, str]) -> None:
+    """Show ``item`` even if notifications were never turned on, unless the settings ``values`` turn them off."""
+    if settings.NOTIFY._replace(default="true").is_on(values):
+        _show_item(item)
+
+
+def _show_item(item: Item) -> None:
+    title = worktree_rows.repository_names([item.repository])[item.repository]
+    _show(title, f"{item.text}: {item.detail}" if item.detail else item.text)
 
 
 def _show_event(report: News, root: str) -> None:

@@ -1,0 +1,55 @@
+"""Remember the newest merged version of each lockable file, so that nobody starts from an older one unawares.
+
+A colleague's change may be merged while this machine is off, and Git knows nothing of it until the next fetch. So the
+hub that grants a project's claims keeps these versions in its journal. This module does no I/O.
+"""
+
+from collections.abc import Iterable
+from typing import Annotated
+
+import msgspec
+
+from synapse_git.base.repo_paths import WirePath, from_wire, show
+from synapse_hub.core.expiring_map import ExpiringMap, near
+
+KEPT_S = 30 * 86_400.0
+MAX_FILES = 100_000
+
+# Other machines pass these ids to Git as arguments.
+_ObjectId = Annotated[str, msgspec.Meta(pattern=r"\A([0-9a-f]{40}|[0-9a-f]{64})?\Z")]
+
+
+class MergedVersion(msgspec.Struct, frozen=True, gc=False):
+    """A file as the long-lived branch ``base``, such as main, had it after a merge.
+
+    Attributes:
+        path: spelled as in Git, and relative to the outermost superproject.
+        commit: the last commit of ``base`` that has changed the file.
+        oid: the file's object id, or '' if the commit has deleted it.
+        at: when the version was recorded, by the lease clock.
+    """
+
+    namespace: str
+    base: Annotated[str, msgspec.Meta(max_length=1024)]
+    path: WirePath
+    commit: _ObjectId
+    oid: _ObjectId
+    at: float = 0.0
+
+
+# The key is (namespace, base, path). The path is escaped by `show`, since a snapshot can store only valid UTF-8.
+MergedVersions = ExpiringMap[tuple[str, str, str], MergedVersion]
+
+
+def added(known: MergedVersions, versions: Iterable[MergedVersion]) -> MergedVersions:
+    """Return ``known`` with ``versions`` in place of earlier ones of their files. The oldest entries make room."""
+    for version in versions:
+        key = version.namespace, version.base, show(from_wire(version.path))
+        known = known.put(key, version.at, version, keep_s=KEPT_S, capacity=MAX_FILES)
+    return known
+
+
+def find(known: MergedVersions, namespace: str, base: str, paths: Iterable[str], now: float) -> list[MergedVersion]:
+    """Return the versions that are known of ``paths``, unless they have expired."""
+    entries = filter(None, (known.get((namespace, base, show(path))) for path in paths))
+    return [version for at, version in entries if near(at, now, KEPT_S)]

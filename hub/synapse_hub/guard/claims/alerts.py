@@ -1,0 +1,84 @@
+"""Tell the user at once if a file that she has changed is at risk, as when a colleague holds it.
+
+Each such "alert" is an item under "Needs you", a line at her next commit, and one desktop notification. `held_files`,
+`outdated_files` and `lost_claims` find the alerts, and remove them when their cause is gone.
+"""
+
+import os
+import threading
+import time
+from collections.abc import Collection, Mapping, Sequence
+from functools import partial
+
+from msgspec.structs import replace
+
+from synapse_git.history.recording.recorder import RecordedChange
+from synapse_git.repo.checkout import Checkout
+from synapse_git.views import claim_alerts
+from synapse_git.views.claim_alerts import Alert, AlertCause, StoredAlerts
+from synapse_hub.guard.sessions.authors import Author
+from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.history_services.overview import notifications
+from synapse_hub.threads import in_background
+
+
+class Alerts:
+    """The alerts of this machine, which outlast the hub. Paths are spelled as in Git.
+
+    Thread-safe. Changes are written to disk, so do not call it on the event loop.
+    """
+
+    def __init__(self, env: Mapping[str, str]) -> None:
+        self._path = claim_alerts.path(env)
+        self._lock = threading.Lock()
+        # Other threads read this list, so it is replaced and never changed in place.
+        self._alerts = claim_alerts.read(env)
+
+    def paths_by_root(self, cause: AlertCause) -> dict[str, set[str]]:
+        """Return the files that have an alert for ``cause``, by the real path of their checkout."""
+        found: dict[str, set[str]] = {}
+        for alert in self._alerts:
+            if alert.cause is cause:
+                found.setdefault(alert.root, set()).add(alert.path)
+        return found
+
+    def add(self, here: Checkout, cause: AlertCause, paths: Collection[str], problem: str, advice: str) -> None:
+        """Alert the user to those ``paths`` that have no alert for ``cause`` yet. See `Alert` for the two texts."""
+        repository, root = os.path.realpath(here.outer.common_dir), os.path.realpath(here.root)
+        with self._lock:
+            new_paths = set(paths).difference(self.paths_by_root(cause).get(root, ()))
+            new = [Alert(cause, repository, root, path, problem, advice, time.time()) for path in sorted(new_paths)]
+            self._store([*self._alerts, *new])
+        for item in claim_alerts.items(new, repository):
+            in_background(partial(notifications.show_urgent, item, here.settings))
+
+    def remove(self, here: Checkout, causes: Collection[AlertCause], paths: Collection[str]) -> None:
+        """Remove the alerts that ``paths`` have for any of ``causes``."""
+        root = os.path.realpath(here.root)
+
+        def is_over(alert: Alert) -> bool:
+            return alert.root == root and alert.cause in causes and alert.path in paths
+
+        with self._lock:
+            self._store([alert for alert in self._alerts if not is_over(alert)])
+
+    def follow_discards(self, here: Checkout, changes: Sequence[RecordedChange]) -> None:
+        """Remove the alerts of the files whose changes were discarded or stashed."""
+        # An entry is `clean` if the file matches HEAD again, and `is_open` if that has removed somebody's changes.
+        if discarded := {change.path for change in changes if change.entry.clean and change.entry.is_open}:
+            self.remove(here, [*AlertCause], discarded)
+
+    def at_commit(self, _call: HookCall, author: Author, here: Checkout) -> list[str]:
+        """Return a warning for each alert of the repository that no commit of the user has shown yet."""
+        if not (author.person and self._alerts):
+            return []
+        repository = os.path.realpath(here.outer.common_dir)
+        with self._lock:
+            due = {alert for alert in self._alerts if alert.repository == repository and not alert.was_shown_at_commit}
+            self._store([replace(one, was_shown_at_commit=True) if one in due else one for one in self._alerts])
+        return sorted(f"warning: {item.text}. {item.advice}" for item in claim_alerts.items(due, repository))
+
+    def _store(self, alerts: list[Alert]) -> None:
+        if alerts != self._alerts:
+            self._alerts = alerts
+            claim_alerts.FORMAT.store(self._path, StoredAlerts(alerts))

@@ -1,0 +1,77 @@
+"""Store the urgent warnings about the user's own changes, and list them as items that need her attention.
+
+An agent's edit is refused before it runs. Nothing can stop a person's editor, so she gets an "alert" right after the
+save. The hub writes the alerts to a file in its state directory, and every view reads them with `items`.
+"""
+
+import os
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from enum import StrEnum
+
+import msgspec
+
+from synapse_git.base import hub_process, path_lists
+from synapse_git.base.versioned_files import Format
+from synapse_git.protocol.items import Item, Kind
+from synapse_git.views import marks
+
+FORMAT = Format(version=1, max_bytes=64 << 20)
+
+
+class AlertCause(StrEnum):
+    """Why a change is at risk: a colleague holds the file, a newer version is merged, or the user's claim is gone."""
+
+    HELD = "held"
+    OUTDATED = "outdated"
+    LOST = "lost"
+
+
+class Alert(msgspec.Struct, frozen=True):
+    """A warning about one changed file.
+
+    Attributes:
+        repository, root: the common git dir and the checkout, with symlinks resolved. ``path`` is relative to ``root``.
+        problem: completes the sentence "changed here, but …".
+        advice: what the user should do. If there is a command to run, it comes last.
+        at: when the alert arose, in Unix seconds.
+        was_shown_at_commit: a commit has printed it already.
+    """
+
+    cause: AlertCause
+    repository: str
+    root: str
+    path: str
+    problem: str
+    advice: str
+    at: float
+    was_shown_at_commit: bool = False
+
+
+class StoredAlerts(msgspec.Struct):
+    alerts: list[Alert]
+
+
+def path(env: Mapping[str, str]) -> str:
+    return f"{hub_process.state_dir(env)}/claim-alerts.json"
+
+
+def read(env: Mapping[str, str]) -> list[Alert]:
+    """Return the stored alerts, except those of checkouts that are gone."""
+    stored = FORMAT.load(path(env), StoredAlerts) or StoredAlerts([])
+    return [alert for alert in stored.alerts if os.path.isdir(alert.root)]
+
+
+def items(alerts: Iterable[Alert], repository: str) -> list[Item]:
+    """Return the ``alerts`` of a repository as items. The files of a checkout that have one problem share an item."""
+    groups, real_path = defaultdict[str, list[Alert]](list), os.path.realpath(repository)
+    for alert in alerts:
+        if alert.repository == real_path:
+            groups[marks.key("alert", alert.root, alert.problem, alert.advice)].append(alert)
+    return [_item(key, group, repository) for key, group in groups.items()]
+
+
+def _item(key: str, alerts: Sequence[Alert], repository: str) -> Item:
+    newest = max(alerts, key=lambda alert: alert.at)
+    text = f"changed here, but {newest.problem}: {path_lists.few(sorted(alert.path for alert in alerts))}"
+    return Item(Kind.CLAIM, key, newest.at, repository, newest.root, text, newest.advice, marks={key: newest.at})

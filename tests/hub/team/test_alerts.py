@@ -1,0 +1,132 @@
+"""The user hears at once that a colleague holds a file that she has saved, or that her own claim is gone."""
+
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from tests.hub.team.desktop import two_people
+from tests.support.waiting import settle, until
+
+pytestmark = pytest.mark.skipif(sys.platform == "darwin", reason="macOS shows notifications with osascript")
+
+FORCE = "synapse-git release --force --reason 'trailer is due'"
+
+
+@pytest.fixture
+def people(box, tmp_path):
+    with two_people(box, tmp_path) as machines:
+        yield machines
+
+
+def test_saving_a_colleagues_file_alerts_once_until_it_is_free(people):
+    """Bob has no claim and no agent, so only Ana's claim makes his hub watch the checkout."""
+    ana, bob = people
+    ana.sh("synapse-git claim src -t redraw")
+    settle(ana, bob)
+    bob.write("docs/guide.md")
+    assert bob.notifications() == []
+
+    bob.write("src/a.py", "first\n")
+    (shown,) = until(bob.notifications)
+    assert shown.startswith("changed here, but claimed by ana/") and shown.endswith(": src/a.py")
+    assert f"warning: {shown}" in bob.sh("git commit -qm guide docs/guide.md")
+
+    bob.stop_hub()
+    bob.write("src/a.py", "second\n")
+    assert [item["text"] for item in bob.alerts()] == bob.notifications() == [shown]
+    assert "warning" not in bob.sh("echo more >>docs/guide.md; git commit -qm guide docs/guide.md")
+
+    ana.sh("synapse-git release -t redraw")
+    until(lambda: not bob.alerts())
+
+
+def test_a_later_claim_alerts_too_and_a_discard_or_seen_ends_that(people):
+    ana, bob = people
+    bob.sh("git config synapse.notify false; echo mine >>src/a.py; echo mine >>src/b.py")
+    ana.sh("synapse-git claim src -t redraw")
+    settle(ana, bob)
+    until(bob.alerts)
+    bob.sh("git restore src/a.py")
+    until(lambda: [item["text"].rpartition(": ")[2] for item in bob.alerts()] == ["src/b.py"])
+    assert "1 claim warning" in bob.sh("synapse-git seen")
+    assert bob.alerts() == bob.notifications() == []
+
+
+def test_pulling_claimed_files_is_no_news(people):
+    """The pull changes a file that Bob holds, and one that Ana holds. It then waits for the download of a third."""
+    ana, bob = people
+    ana.sh("synapse-git claim src/b.py -t redraw")
+    ana.sh("echo new | tee -a src/a.py src/b.py >src/c.py; git add .; git commit -qm new; git push -q")
+    bob.sh("synapse-git claim src/a.py")
+    settle(ana, bob)
+    bob.write(".git/info/attributes", "c.py filter=slow\n")
+    arrived = bob.home / "arrived"
+    download = f"filter.slow.smudge=until [ -e {arrived} ]; do sleep 0.1; done; cat"
+    with ThreadPoolExecutor() as pool:
+        pulling = pool.submit(bob.done, "git", "-c", download, "pull", "-q", timeout_s=120)
+        try:
+            until(lambda: "new" in bob.sh("cat src/b.py || true"))
+            settle(bob)
+        finally:
+            arrived.touch()
+        pulling.result()
+    bob.write(".git/info/attributes", "")
+    assert bob.alerts() == bob.notifications() == []
+    assert "under you" not in bob.sh("synapse-git inbox")
+
+
+@pytest.mark.parametrize("is_hub_off", [False, True])
+def test_a_claim_that_is_taken_away_alerts_for_the_files_with_work(people, is_hub_off):
+    ana, bob = people
+    bob.sh("git switch -qc work; synapse-git claim src docs -t redraw --until-merged")
+    bob.sh("echo mine >>src/a.py; git commit -qam mine; echo mine >>src/b.py; git switch -q main")
+    settle(bob, bob, ana)
+    if is_hub_off:
+        bob.stop_hub()
+    ana.sh(f"{FORCE} -t redraw")
+
+    (item,) = until(bob.alerts)
+    assert item["text"] == "changed here, but no longer claimed: src/a.py, src/b.py"
+    assert bob.notifications() == [item["text"]]
+    assert "trailer is due" in bob.sh("git commit -qam mine")
+
+    again = item["advice"].partition("claim it again: ")[2]
+    until(lambda: bob.run("sh", "-c", again).code == 0)
+    until(lambda: not bob.alerts())
+
+
+def test_her_own_release_and_a_lost_claim_without_work_are_no_alerts(people):
+    ana, bob = people
+    bob.sh("synapse-git claim src/a.py src/b.py -t redraw; echo mine >>src/a.py")
+    settle(bob)
+    bob.sh("synapse-git release src/a.py")
+    settle(bob)
+    ana.sh(f"{FORCE} -t redraw")
+    settle(ana, bob)
+    assert "trailer is due" in bob.sh("synapse-git inbox")
+    assert bob.alerts() == bob.notifications() == []
+
+
+def test_of_lockable_files_only_one_that_is_forced_away_alerts(box, tmp_path):
+    """The other two are merged one after the other, while Bob's hub is off."""
+    with two_people(box, tmp_path, lockable="*.py") as (ana, bob):
+        bob.sh("git switch -qc work; echo mine | tee -a src/a.py src/b.py >src/c.py; git add .; git commit -qm mine")
+        bob.sh("git push -qu origin HEAD")
+        settle(bob, ana)
+        ana.sh(f"{FORCE} src/c.py")
+        (item,) = until(bob.alerts)
+        assert item["text"] == "changed here, but no longer claimed: src/c.py"
+
+        settle(bob, ana)
+        bob.stop_hub()
+        for path in ("src/a.py", "src/b.py"):
+            script = f"cd first; git fetch -q; git checkout origin/work -- {path}; git commit -qm part; git push -q"
+            box.done("sh", "-ec", script)
+            ana.sh("git fetch -q")
+            until(lambda path=path: settle(ana) or ana.synapse("check", path).code == 0)
+        settle(bob)
+        assert [alert["text"] for alert in bob.alerts()] == [item["text"]]
+
+        again = item["advice"].partition("claim it again: ")[2]
+        until(lambda: bob.run("sh", "-c", again).code == 0)
