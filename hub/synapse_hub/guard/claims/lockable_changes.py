@@ -5,8 +5,8 @@ since it belongs to the branch: whoever has all of the file's work may go on wit
 checkout lacks some of that work, and warns the user.
 """
 
-from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.history.recording.recorder import RecordedChange
@@ -19,6 +19,7 @@ from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.guard.claims import overrides, proposed_change
 from synapse_hub.guard.claims.lockable_claims import LockableClaims, is_git_writing
 from synapse_hub.guard.claims.merge_watch import MergeWatch
+from synapse_hub.guard.claims.outdated_files import OutdatedFiles
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.sessions.registry import Sessions
@@ -27,18 +28,12 @@ from synapse_hub.guard.transport.hook_call import HookCall
 
 @dataclass(eq=False)
 class LockableChanges:
-    """Thread-safe. Methods block, and may raise `SynapseError`.
-
-    Each of ``edit_checks`` gets an agent, a checkout, and the lockable files that the agent is about to write there,
-    spelled as in Git. It may raise `Denied`. Each of ``save_checks`` gets the lockable files that the user has saved or
-    is committing, before they are claimed.
-    """
+    """Thread-safe. Methods block, and may raise `SynapseError`."""
 
     _claims: LockableClaims
     _merges: MergeWatch
     _sessions: Sessions
-    edit_checks: list[Callable[[str, Checkout, list[str]], None]] = field(default_factory=list)
-    save_checks: list[Callable[[Checkout, list[str]], None]] = field(default_factory=list)
+    _outdated: OutdatedFiles
 
     def check_edit(self, agent: str, here: Checkout, paths: Sequence[str]) -> list[str]:
         """Return the lockable files among those that an agent is about to write. Raises: Denied.
@@ -51,8 +46,7 @@ class LockableChanges:
             return []
         if problem := self._work_elsewhere(here, lockable):
             raise _refusal(problem)
-        for check in self.edit_checks:
-            check(agent, here, lockable)
+        self._outdated.check_edit(agent, here, lockable)
         return in_tree(lockable, here)
 
     def before_edit(self, agent: str, here: Checkout, lockable: Collection[str]) -> None:
@@ -71,8 +65,7 @@ class LockableChanges:
                 self._claims.postpone(here, in_tree(lockable, here))
                 return
             by_user = {change.path for change in changes if not change.entry.writer.agents}
-            for check in self.save_checks:
-                check(here, sorted(by_user.intersection(lockable)))
+            self._outdated.check_save(here, sorted(by_user.intersection(lockable)))
             problem = self._work_elsewhere(here, lockable)
             for warning in filter(None, [problem, *self._claims.take(here, in_tree(lockable, here))]):
                 self._claims.tell_user(warning)
@@ -87,8 +80,8 @@ class LockableChanges:
         problem = self._work_elsewhere(here, lockable)
         if problem and not author.person and not overrides.reason(call.env):
             raise _refusal(problem)
-        for check in self.save_checks if author.person else ():
-            check(here, lockable)
+        if author.person:
+            self._outdated.check_save(here, lockable)
         warnings = filter(None, [problem, *self._claims.take(here, in_tree(lockable, here))])
         return [f"warning: {warning}" for warning in warnings]
 

@@ -11,6 +11,7 @@ from synapse_git.base import os_paths
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.errors import SynapseError
 from synapse_git.repo import checkout, lockable_files, settings, unused_worktrees
+from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.service.services import Services
 from synapse_hub.service.team.colleagues_claims import reported
@@ -25,9 +26,9 @@ class LockableCheckouts:
 
     def poll(self) -> None:
         """Update `CheckoutMemory.always_watched`. Call this in a new thread each time, since a disk may hang."""
-        if not self._polling.acquire(blocking=False):
+        if self._polling.locked():
             return
-        try:
+        with self._polling:
             guarded = [entry for entry in self._services.hub.state.worktrees.values() if GUARD in entry.layers]
             # A worktree is registered only once somebody has worked there. But the hub watches all worktrees of a
             # repository together, apart from the dormant ones, so any registered worktree will do.
@@ -36,14 +37,7 @@ class LockableCheckouts:
             on_files = [claim for claim in reported(self._services) if not claim.worktree]
             claimed = {claim.namespace for claim in on_files if claim.kind is ClaimKind.EXPLICIT}
             entries = [entry for entry in guarded if entry.repository in repositories or entry.namespace in claimed]
-            in_use = [
-                entry
-                for entry in entries
-                if not unused_worktrees.is_unused(checkout.at(os_paths.from_wire(entry.root)))
-            ]
-            self._services.checkouts.always_watched = {entry.worktree for entry in in_use}
-        finally:
-            self._polling.release()
+            self._services.checkouts.always_watched = {entry.worktree for entry in entries if not _is_unused(entry)}
 
     def _has_lockable(self, common_dir: str) -> bool:
         for git_dir in checkout.all_git_dirs(common_dir) if os.path.isdir(common_dir) else ():
@@ -52,3 +46,7 @@ class LockableCheckouts:
                 if not unused_worktrees.is_unused(git_dir) and lockable_files.is_used(root, git_dir):
                     return settings.LOCKABLE.is_on(self._checkouts.at(root).settings)
         return False
+
+
+def _is_unused(entry: WorktreeRegistered) -> bool:
+    return unused_worktrees.is_unused(checkout.at(os_paths.from_wire(entry.root)))

@@ -11,8 +11,9 @@ import os
 import threading
 from collections.abc import Collection
 from concurrent import futures
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
+from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, skew, texts
 from synapse_git.base.claim_kinds import LOCKABLE_PREFIX, ClaimKind
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, HUB_AGENT, MAX_DECLARED_PATHS
@@ -21,7 +22,7 @@ from synapse_git.claimed_work import tracking
 from synapse_git.repo.branch_refs import LOCAL
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
-from synapse_hub.core.claim import Claim
+from synapse_hub.core.claim import machine_of
 from synapse_hub.core.commands import SendMessage, TakeClaim
 from synapse_hub.guard.claims.merge_watch import MergeWatch
 from synapse_hub.guard.claims.postponed_claims import Place, PostponedClaims, settle
@@ -52,11 +53,9 @@ class LockableClaims:
     _presence: Presence
     _merges: MergeWatch
     postponed: PostponedClaims
-    person: str
-
-    def __post_init__(self) -> None:
-        self._lock = threading.Lock()
-        self._last_warning = ""
+    person: str = field(default_factory=agent_names.person)
+    _lock: threading.Lock = field(default_factory=threading.Lock)
+    _last_warning: str = ""
 
     def take(self, here: Checkout, paths: Collection[str], *, is_made: bool = True) -> list[str]:
         """Claim files that were changed in ``here``, or that an edit is about to change unless ``is_made``.
@@ -80,21 +79,21 @@ class LockableClaims:
         """Have `retry` claim those of ``paths`` that still have unmerged work then."""
         namespace = here.namespace(create=True)
         self._presence.register(self.person, here, here.tree(create=True), namespace)
-        return self.postponed.add(Place(here.root, namespace, tracking.begin(here.git_dir), dict.fromkeys(paths, "")))
+        work = tracking.begin(here.git_dir)
+        identity = repr((here.tree(), here.prefix, work.granted_on))
+        return self.postponed.add(Place(identity, here.root, namespace, work, dict.fromkeys(paths, "")))
 
     def retry(self) -> None:
         """Claim the postponed files that can be claimed by now. Call this in a new thread each time."""
-        if not self._lock.acquire(blocking=False):
+        if self._lock.locked():
             return
-        try:
+        with self._lock:
             for place in self.postponed.places:
                 try:
                     self._retry(place)
                 except (SynapseError, OSError) as error:
                     log.warning("the lockable files of %s are not claimed yet: %s", place.root, error)
             self.postponed.save()
-        finally:
-            self._lock.release()
 
     def tell_user(self, text: str) -> None:
         """Send a warning to the user, unless it repeats the last one, as it would at each save."""
@@ -129,7 +128,7 @@ class LockableClaims:
         elif not (owner and services.forwarder.contact.is_away(owner)):
             new = sorted(self._due(here, place, self._renew(here, place, paths)))
             while new:
-                task, room = self._task_with_room(here, place)
+                task, room = self._task_with_room(place)
                 batch, new = new[:room], new[room:]
                 if self._request(here, place, task, batch) == "QUOTA_EXCEEDED":
                     unprotected += batch
@@ -162,7 +161,7 @@ class LockableClaims:
         # In a team, only a shared claim keeps the colleagues out.
         plain = [] if claims.is_in_team(place.namespace) else claims.in_worktree(here.tree())
         for claim in (*claims.of_all_machines(place.namespace), *plain):
-            is_own_cover = claim.kind is ClaimKind.EXPLICIT and not claim.is_lockable and self._is_own(claim)
+            is_own_cover = claim.kind is ClaimKind.EXPLICIT and not claim.is_lockable and not machine_of(claim.owner)
             # A `revoked` claim has ended, but delays new grants until its holder's machine has heard of that.
             if claim.revoked or is_own_cover:
                 covered = claim.covered(paths)
@@ -171,25 +170,22 @@ class LockableClaims:
                     place.waiting |= dict.fromkeys(covered, claim.task_id)
         return paths
 
-    def _is_own(self, claim: Claim) -> bool:
-        names = self._services.team.names
-        return names.host(claim.owner) == names.me
-
-    def _task_with_room(self, here: Checkout, place: Place) -> tuple[str, int]:
+    def _task_with_room(self, place: Place) -> tuple[str, int]:
         """Return the task of the place's first claim that can take more files, and how many it can take."""
         claims = {claim.task_id: claim for claim in self._services.claims.of_all_machines(place.namespace)}
         for number in itertools.count():
-            identity = repr((here.tree(), here.prefix, place.work.granted_on, number))
-            task = LOCKABLE_PREFIX + hashlib.sha256(identity.encode()).hexdigest()[:8]
-            claim = claims.get(task)
-            if claim is None:
+            task = LOCKABLE_PREFIX + hashlib.sha256(f"{place.identity} {number}".encode()).hexdigest()[:8]
+            if (claim := claims.get(task)) is None:
                 break
             if claim.owner == self.person and not claim.revoked and len(claim.paths) < MAX_DECLARED_PATHS:
                 return task, MAX_DECLARED_PATHS - len(claim.paths)
         return task, MAX_DECLARED_PATHS
 
     def _request(self, here: Checkout, place: Place, task: str, paths: list[str]) -> str:
-        """Add ``paths`` to a task, except those that a colleague holds. Return the reason of a refusal, or ''."""
+        """Add ``paths`` to a task. Return the reason of a refusal, or ''.
+
+        After a conflict, the files that no colleague holds wait for `retry`.
+        """
         branch = place.work.granted_on.removeprefix(LOCAL)
         command = TakeClaim(
             agent=self.person,
@@ -210,13 +206,9 @@ class LockableClaims:
         elif reason == "SCOPE_CONFLICT":
             # A grant is all or nothing, and its refusal names only ten files. So find the others among the claims.
             self._loop.wait(owner_sync.catch_up(self._services, place.namespace))
-            theirs = [
-                claim for claim in self._services.claims.of_all_machines(place.namespace) if not self._is_own(claim)
-            ]
-            settle(place, {*claim.covered(paths) for claim in theirs if not claim.revoked})
-            free = set(paths).difference(*(claim.covered(paths) for claim in theirs))
-            if 0 < len(free) < len(paths):
-                return self._request(here, place, task, sorted(free))
+            for claim in self._services.claims.of_all_machines(place.namespace):
+                if machine_of(claim.owner) and not claim.revoked:
+                    settle(place, claim.covered(paths))
         return reason
 
 

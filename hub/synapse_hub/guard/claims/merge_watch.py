@@ -15,9 +15,10 @@ import logging
 import os
 import time
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent import futures
 from contextlib import contextmanager, suppress
+from dataclasses import InitVar, dataclass
 from functools import partial
 from typing import override
 
@@ -41,6 +42,7 @@ from synapse_hub.core.events import Event, MessageSent
 from synapse_hub.guard.claims import leaving_files
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.claims.finished import Occasion
+from synapse_hub.guard.claims.outdated_files import OutdatedFiles
 from synapse_hub.guard.claims.watched_claims import Findings, Leaving, Round, Watched, covered_files
 from synapse_hub.guard.claims.work_file import WorkFile
 from synapse_hub.guard.line_authors.checkouts import Checkouts
@@ -62,6 +64,7 @@ _EXPECTED_S = 600.0
 log = logging.getLogger("synapse_hub")
 
 
+@dataclass(eq=False)
 class MergeWatch(KnownMerges):
     """Watches the claims, and answers the questions of `KnownMerges`, which documents the overridden methods.
 
@@ -69,11 +72,14 @@ class MergeWatch(KnownMerges):
     directory.
     """
 
-    def __init__(self, services: Services, loop: EventLoop, checkouts: Checkouts, ends: ClaimEnds, state: str) -> None:
-        self._services = services
-        self._loop = loop
-        self._checkouts = checkouts
-        self._ends = ends
+    _services: Services
+    _loop: EventLoop
+    _checkouts: Checkouts
+    _ends: ClaimEnds
+    _outdated: OutdatedFiles
+    state: InitVar[str]
+
+    def __post_init__(self, state: str) -> None:
         self._file = WorkFile(state)
         self._watched = defaultdict(Watched, {key: Watched(works) for key, works in self._file.read().items()})
         # The namespaces (projects) in which a claim ends with a merge.
@@ -83,9 +89,7 @@ class MergeWatch(KnownMerges):
         self._merged_files: dict[str, frozenset[str]] = {}
         # Until when a change of each lockable file is expected, by namespace and path.
         self._expected: dict[tuple[str, str], float] = {}
-        # These are called before files leave a lockable claim, and again if that request is repeated. They may block.
-        self.before_freeing: list[Callable[[Claim, Leaving], None]] = []
-        services.hub.subscribe(self._hear_of_merges)
+        self._services.hub.subscribe(self._hear_of_merges)
 
     # ---- what the services ask ----
 
@@ -509,11 +513,15 @@ class MergeWatch(KnownMerges):
         if not claim.revoked and (watched.request is None or watched.request.done()):
             if claim.report and not claim.is_lockable and (watched.is_merged or watched.has_news(claim)):
                 self._note_arrivals(claim, claim.report)
+            # Without a stamp, a file has changed since the look.
+            leaving = Leaving() if watched.stamp is None else watched.leaving
             if watched.is_merged:
                 watched.request = self._loop.start(claim_work.end_as_merged(self._services, claim))
-            # Without a stamp, a file has changed since the look.
-            elif (watched.leaving.merged or watched.leaving.given_up) and watched.stamp is not None:
-                self._free(claim, watched)
+            elif leaving.merged:
+                self._outdated.record_merge(claim, leaving)
+                watched.request = self._loop.start(claim_work.end_as_merged(self._services, claim, leaving.merged))
+            elif leaving.given_up:
+                watched.request = self._loop.start(claim_work.give_up(self._services, claim, leaving.given_up))
             elif watched.has_news(claim):
                 self._send_report(claim, watched)
         # A check that follows at once must find the claim ended, so wait for that. The time counts from the look, so
@@ -523,26 +531,15 @@ class MergeWatch(KnownMerges):
             time.sleep(0.05)
 
     def _note_arrivals(self, claim: Claim, report: WorkReport) -> None:
-        """Tell `before_freeing` which files of an ordinary claim's last report are merged. Some may be lockable."""
+        """Record the merged versions of the lockable files in an ordinary claim's last report."""
         clones = self._open_clones(self._clones(claim.namespace))
         with_lockable = [clone for clone in clones if lockable_files.is_used(clone.root, clone.git_dir)]
         # A pushed version counts as merged even if the file has further work.
         arrived = leaving_files.of_report(claim, replace(report, further_files=()), with_lockable, Round())
-        for listener in self.before_freeing:
-            listener(claim, arrived)
+        self._outdated.record_merge(claim, arrived)
 
     def _is_unchanged(self, claim: Claim) -> bool:
         return any((live.key, live.epoch) == (claim.key, claim.epoch) for live in (*self._own(), *self._of_teams()))
-
-    def _free(self, claim: Claim, watched: Watched) -> None:
-        """Start freeing the merged files of a lockable claim, or else those that are given up."""
-        leaving = watched.leaving
-        for listener in self.before_freeing:
-            listener(claim, leaving)
-        if leaving.merged:
-            watched.request = self._loop.start(claim_work.end_as_merged(self._services, claim, leaving.merged))
-        else:
-            watched.request = self._loop.start(claim_work.give_up(self._services, claim, leaving.given_up))
 
 
 def _works_for(claim: Claim, writers: Collection[str]) -> bool:

@@ -17,6 +17,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.commands import ReleaseClaim
 from synapse_hub.core.events import ClaimGranted, ClaimReleased, Event
+from synapse_hub.service.services import Services
 
 _FORMAT = Format(version=1, max_bytes=64 << 20)
 _MAX_FORCED = 100
@@ -26,10 +27,12 @@ class Place(msgspec.Struct):
     """A checkout and a branch in which lockable files were changed.
 
     Attributes:
+        identity: the same for all changes in that checkout and branch.
         work: where to look for those changes later, when the checkout may be on another branch.
         waiting: each file that waits, with the task whose claim covers it, or ''.
     """
 
+    identity: str
     root: str
     namespace: str
     work: Work
@@ -43,7 +46,8 @@ class _Stored(msgspec.Struct):
 class PostponedClaims:
     """The file in the hub's ``state`` directory. Thread-safe. Changes are in memory until `save`."""
 
-    def __init__(self, state: str) -> None:
+    def __init__(self, services: Services, state: str) -> None:
+        self._services = services
         self._path = f"{state}/postponed-claims.json"
         self._lock = threading.Lock()
         stored = _FORMAT.load(self._path, _Stored)
@@ -51,16 +55,14 @@ class PostponedClaims:
         self._saved = msgspec.to_builtins(self.places)
         # The latest claims that this machine has ended by force, each with the Unix time of that.
         self._forced = deque[tuple[Claim, float]](maxlen=_MAX_FORCED)
+        services.hub.subscribe(self._follow)
+        services.leases.on_taken_away.append(self.drop_covered)
 
     def add(self, new: Place) -> Place:
         """Let the files of ``new`` wait, and return the place that has them now."""
         with self._lock:
             for place in self.places:
-                if (place.root, place.namespace, place.work.granted_on) == (
-                    new.root,
-                    new.namespace,
-                    new.work.granted_on,
-                ):
+                if (place.identity, place.namespace) == (new.identity, new.namespace):
                     place.waiting |= new.waiting
                     return place
             self.places = [*self.places, new]
@@ -95,7 +97,7 @@ class PostponedClaims:
         later = (claim for claim, ended_at in self._forced.copy() if ended_at >= at)
         return any(claim.namespace == here.namespace() and claim.covered([here.spell(path)]) for claim in later)
 
-    def follow(self, events: Sequence[Event]) -> None:
+    def _follow(self, events: Sequence[Event]) -> None:
         """React to what others have taken from the claims that this hub has granted."""
         for event in events:
             if isinstance(event, ClaimGranted) and event.part_of:
