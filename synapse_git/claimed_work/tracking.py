@@ -389,9 +389,12 @@ def put_aside(work: Work, now: Branches, covered: Covered) -> set[str]:
     # The holder has only pushed from this clone, so its stash is not about the claim.
     if not work.granted_on:
         return files
-    if any(map(operations.is_in_series, checkouts_with(work, now))):
+    git_dirs = checkouts_with(work, now)
+    if any(map(operations.is_in_series, git_dirs)):
         files.update(*(change.files for change in work.changes.values()))
-    for entry in set(refs.stash(now.common_dir)).difference(work.older_stashes):
+    stashed = set(refs.stash(now.common_dir)).difference(work.older_stashes)
+    # What `--autostash` has put aside is not in the stash's list.
+    for entry in stashed.union(*map(operations.autostashes, git_dirs)):
         changed, _index, *untracked = commit_lists.parents(now.common_dir, entry, ancestors=False)[entry]
         files.update(file.path for file in now.diff(changed, entry))
         files.update(*(commit_logs.paths(now.common_dir, commit) for commit in untracked))

@@ -116,6 +116,16 @@ def test_a_stash_keeps_the_claim_and_refuses_nobody_here(team):
     agent.exit()
 
 
+def test_an_autostash_keeps_the_claim_while_a_rebase_is_stopped(team):
+    owner, member = team
+    sh(member, "echo more >>src/a.py; git commit -qam source; echo more >>boat.png")
+    until(lambda: claimed(owner))
+    member.git("rebase", "--autostash", "--exec", "false", "main")
+    assert settled(owner, member) == {"boat.png"}
+    member.done("git", "rebase", "--continue")
+    assert settled(owner, member) == {"boat.png"}
+
+
 def test_a_commit_claims_while_any_branch_has_it(team):
     owner, member = team
     sh(member, "echo more >>boat.png; git commit -qam boat")
