@@ -102,6 +102,16 @@ def test_each_discarded_file_leaves_by_itself(team):
     until(lambda: claimed(owner) == {"dock.png"})
 
 
+def test_a_file_leaves_when_the_folder_of_its_worktree_is_deleted(team):
+    owner, member = team
+    sh(member, "git worktree add -qb scratch ../scratch; cd ../scratch; echo more >>boat.png; synapse-git status")
+    until(lambda: claimed(owner))
+    settle(member)
+    shutil.rmtree(member.repo.parent / "scratch")
+    until(lambda: not claimed(owner))
+    member.done("git", "worktree", "prune")
+
+
 def test_a_stash_keeps_the_claim_and_refuses_nobody_here(team):
     owner, member = team
     member.write("boat.png")

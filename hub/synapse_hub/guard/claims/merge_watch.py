@@ -340,7 +340,7 @@ class MergeWatch(KnownMerges):
         """Look at a claim of this machine, unless nothing has changed."""
         trees = (claim.worktree, claim.origin, *self._services.claims.taken_in(claim))
         entries = filter(None, map(self._services.hub.state.worktrees.get, trees))
-        roots = filter(os.path.isdir, (os_paths.from_wire(entry.root) for entry in entries))
+        roots = [*filter(os.path.isdir, (os_paths.from_wire(entry.root) for entry in entries))]
         git_dirs = {*map(checkout.at, roots), *(git_dir for git_dir, _, _ in watched.noted)}
         for git_dir in git_dirs:
             watched.works.setdefault(checkout.shared(git_dir), Work()).git_dirs.add(git_dir)
@@ -357,7 +357,8 @@ class MergeWatch(KnownMerges):
         # The merge may be fetched in any clone of the project, so a change of refs in any of them calls for a look.
         clones = self._clones(claim.namespace) if claim.until_merged and claim.report else []
         expected = self._expected_in(claim)
-        if watched.starts_look((claim.paths, claim.epoch, repositories, [*map(this_round.stamp, clones)], expected)):
+        stamp = claim.paths, claim.epoch, roots, repositories, [*map(this_round.stamp, clones)], expected
+        if watched.starts_look(stamp):
             # If the look fails, nobody may prove the merge from an outdated report.
             watched.report = claim.report and replace(claim.report, has_further_work=True, further_files=None)
             self._look(claim, watched, Findings(uncommitted=set(expected)), this_round)
