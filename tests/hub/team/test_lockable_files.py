@@ -191,6 +191,16 @@ def test_a_colleague_frees_only_the_merged_files_without_further_work(team):
     until(lambda: "boat.png" in claimed(owner))
 
 
+def test_a_save_right_after_the_pull_of_a_colleagues_merge_is_claimed(team):
+    owner, member = team
+    sh(member, "echo more >>boat.png; git commit -qam boat; git push -qu origin HEAD")
+    settle(member, member)
+    on_the_forge(owner, "git merge -q --squash origin/draw; git commit -qm squashed")
+    (before,) = lockable_claims(owner)
+    sh(owner, "git pull -q; echo mine >>boat.png")
+    until(lambda: {claim["owner"] for claim in lockable_claims(owner)} - {before["owner"]})
+
+
 def test_a_member_frees_a_merged_file_of_the_owner(team):
     owner, member = team
     sh(owner, "git switch -qc draw; echo more >>boat.png; git commit -qam boat; git push -qu origin HEAD")

@@ -206,6 +206,8 @@ class LockableClaims:
         elif reason == "SCOPE_CONFLICT":
             # A grant is all or nothing, and its refusal names only ten files. So find the others among the claims.
             self._loop.wait(owner_sync.catch_up(self._services, place.namespace))
+            # A claim whose merge has just been pulled ends now, and its files go on waiting.
+            self._merges.poll(place.namespace)
             for claim in self._services.claims.of_all_machines(place.namespace):
                 if machine_of(claim.owner) and not claim.revoked:
                     settle(place, claim.covered(paths))
