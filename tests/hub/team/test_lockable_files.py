@@ -275,6 +275,19 @@ def test_the_claim_follows_the_release_of_a_claim_that_covered_the_file(team):
     assert settled(owner, member) == {"boat.png"}
 
 
+def test_the_claim_of_an_agent_in_another_checkout_does_not_cover_a_save(team):
+    owner, member = team
+    other = member.repo.parent / "elsewhere"
+    member.done("git", "worktree", "add", "-qb", "elsewhere", other)
+    agent = SimulatedAgent.started(member, cwd=other, route=OwnProcess)
+    assert agent.run("synapse-git claim boat.png --until-merged").status == 0
+    member.write("boat.png")
+    assert settled(owner, member) == {"boat.png"}
+    agent.run("synapse-git release --all")
+    agent.exit()
+    member.done("git", "worktree", "remove", "--force", other)
+
+
 @pytest.mark.parametrize(("status", "expected"), [(0, {"boat.png"}), (1, set())])
 def test_the_claim_follows_only_a_run_that_has_succeeded(team, status, expected):
     owner, member = team

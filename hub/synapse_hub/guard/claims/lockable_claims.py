@@ -161,9 +161,8 @@ class LockableClaims:
         # In a team, only a shared claim keeps the colleagues out.
         plain = [] if claims.is_in_team(place.namespace) else claims.in_worktree(here.tree())
         for claim in (*claims.of_all_machines(place.namespace), *plain):
-            is_own_cover = claim.kind is ClaimKind.EXPLICIT and not claim.is_lockable and not machine_of(claim.owner)
             # A `revoked` claim has ended, but delays new grants until its holder's machine has heard of that.
-            if claim.revoked or is_own_cover:
+            if claim.revoked or _covers_changes_in(claim, here):
                 covered = claim.covered(paths)
                 paths = paths.difference(covered)
                 if not claim.revoked:
@@ -217,6 +216,14 @@ class LockableClaims:
 def is_git_writing(here: Checkout) -> bool:
     """Return true if Git may be replacing files. In a slow pull, they differ from HEAD until the last has arrived."""
     return os.path.exists(f"{here.git_dir}/index.lock")
+
+
+def _covers_changes_in(claim: Claim, here: Checkout) -> bool:
+    """Return true for a claim that somebody on this machine has asked for, and whose work may be done in ``here``."""
+    # A session's claim does not wait for the merge of what others change in another checkout.
+    is_meant_for_here = here.tree() in (claim.worktree, claim.origin) or not agent_names.is_session(claim.owner)
+    is_asked_for = claim.kind is ClaimKind.EXPLICIT and not claim.is_lockable
+    return is_asked_for and is_meant_for_here and not machine_of(claim.owner)
 
 
 def _describe_unprotected(here: Checkout, paths: list[str]) -> str:
