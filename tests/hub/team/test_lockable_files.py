@@ -275,6 +275,18 @@ def test_the_claim_follows_the_release_of_a_claim_that_covered_the_file(team):
     assert settled(owner, member) == {"boat.png"}
 
 
+def test_no_claim_follows_one_that_was_forced_away_while_the_hub_was_stopped(team):
+    owner, member = team
+    member.done("synapse-git", "claim", "boat.png", "dock.png", "-t", "art")
+    sh(member, "echo more | tee -a boat.png dock.png")
+    assert not settled(owner, member)
+    member.stop_hub()
+    owner.done("synapse-git", "release", "dock.png", "--force", "--reason", "mine")
+    settle(member, owner, member)
+    member.done("synapse-git", "release", "-t", "art")
+    assert settled(owner, member) == {"boat.png"}
+
+
 def test_the_claim_of_an_agent_in_another_checkout_does_not_cover_a_save(team):
     owner, member = team
     other = member.repo.parent / "elsewhere"

@@ -18,6 +18,7 @@ from synapse_hub.core.claim import Claim
 from synapse_hub.core.commands import ReleaseClaim
 from synapse_hub.core.events import ClaimGranted, ClaimReleased, Event
 from synapse_hub.service.services import Services
+from synapse_hub.service.team.claim_records import narrowed, paths_of
 
 _FORMAT = Format(version=1, max_bytes=64 << 20)
 _MAX_FORCED = 100
@@ -56,7 +57,7 @@ class PostponedClaims:
         # The latest claims that this machine has ended by force, each with the Unix time of that.
         self._forced = deque[tuple[Claim, float]](maxlen=_MAX_FORCED)
         services.hub.subscribe(self._follow)
-        services.leases.on_taken_away.append(self.drop_covered)
+        services.leases.on_taken_away.append(self._drop_taken)
 
     def add(self, new: Place) -> Place:
         """Let the files of ``new`` wait, and return the place that has them now."""
@@ -82,6 +83,13 @@ class PostponedClaims:
         for place in self.places:
             if place.namespace == claim.namespace:
                 settle(place, claim.covered([path for path, task in place.waiting.copy().items() if task]))
+
+    def _drop_taken(self, earlier: list[Claim]) -> None:
+        """Forget the files that this machine's ``earlier`` claims have covered, and that it no longer holds."""
+        for claim in earlier:
+            kept = self._services.claims.state().claims.get(claim.key)
+            if taken := narrowed(claim, paths_of(claim).difference(paths_of(kept) if kept else ())):
+                self.drop_covered(taken)
 
     def before_forced_release(self, command: ReleaseClaim, claim: Claim) -> None:
         """React to a forced release from this machine. That is also how a failed `synapse-git run` ends its claim."""
