@@ -335,12 +335,17 @@ def survey(work: Work, now: Branches, covered: Covered, elsewhere: Collection[tu
         if not change.files or any(goes_on_here) or any(goes_on_elsewhere):
             del work.changes[ref]
     by_ref = {ref: now.unmerged(ref, change, covered) for ref, change in work.changes.items()}
-    for ref, change in list(work.changes.items()) if work.drops_deleted else ():
-        # A deleted branch whose files are not merged was given up.
-        if not now.tip(ref) and (by_ref[ref] or change).files:
-            del work.changes[ref], by_ref[ref]
+    if work.drops_deleted:
+        _drop_deleted(work, now, by_ref)
     unmerged = {*(by_ref[ref] or change).files for ref, change in work.changes.items()}
     return Survey({*change.files for change in work.changes.values()}, unmerged, by_ref)
+
+
+def _drop_deleted(work: Work, now: Branches, by_ref: dict[str, Unmerged | None]) -> None:
+    """Remove the deleted branches with unmerged files from ``work`` and ``by_ref``."""
+    for ref, unmerged in list(by_ref.items()):
+        if not now.tip(ref) and (unmerged or work.changes[ref]).files:
+            del work.changes[ref], by_ref[ref]
 
 
 def _follow(work: Work, now: Branches, ref: str, branch: BranchWork, covered: Covered) -> None:

@@ -22,7 +22,7 @@ from synapse_git.claimed_work import tracking
 from synapse_git.repo.branch_refs import LOCAL
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
-from synapse_hub.core.claim import machine_of
+from synapse_hub.core.claim import Claim, machine_of
 from synapse_hub.core.commands import SendMessage, TakeClaim
 from synapse_hub.guard.claims.merge_watch import MergeWatch
 from synapse_hub.guard.claims.postponed_claims import Place, PostponedClaims, settle
