@@ -243,6 +243,18 @@ def test_an_edit_claims_before_it_runs_and_takes_its_own_claim_too(team, edits):
     colleague.exit()
 
 
+def test_an_undo_frees_the_file_and_a_redo_claims_it_again(team):
+    owner, member = team
+    agent = SimulatedAgent.started(member, route=OwnProcess)
+    assert agent.write("boat.png").ok
+    assert settled(owner, member) == {"boat.png"}
+    agent.exit()
+    member.done("synapse-git", "undo", agent.name)
+    assert not settled(owner, member)
+    member.done("synapse-git", "redo")
+    assert settled(owner, member) == {"boat.png"}
+
+
 def test_only_a_checkout_with_all_of_the_work_may_go_on(team):
     owner, member = team
     other = member.repo.parent / "other"
