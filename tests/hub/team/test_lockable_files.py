@@ -320,6 +320,17 @@ def test_the_claim_follows_only_a_run_that_has_succeeded(team, status, expected)
     assert settled(owner, member) == expected
 
 
+def test_a_claim_that_is_asked_for_after_the_save_outlasts_a_discard(team):
+    owner, member = team
+    member.write("boat.png")
+    until(lambda: claimed(owner))
+    member.done("synapse-git", "claim", "boat.png")
+    member.done("git", "restore", "boat.png")
+    assert not settled(owner, member)
+    assert [claim["paths"] for claim in hub_client.claims(owner.env)] == [["boat.png"]]
+    member.done("synapse-git", "release")
+
+
 def test_only_a_release_that_names_the_file_frees_it(team):
     owner, member = team
     sh(member, "echo more | tee -a boat.png dock.png")
