@@ -299,15 +299,16 @@ def test_no_claim_follows_one_that_was_forced_away_while_the_hub_was_stopped(tea
     assert settled(owner, member) == {"boat.png"}
 
 
-def test_the_claim_of_an_agent_in_another_checkout_does_not_cover_a_save(team):
+def test_an_agents_claim_covers_its_edit_but_no_save_in_another_checkout(team):
     owner, member = team
     other = member.repo.parent / "elsewhere"
     member.done("git", "worktree", "add", "-qb", "elsewhere", other)
     agent = SimulatedAgent.started(member, cwd=other, route=OwnProcess)
-    assert agent.run("synapse-git claim boat.png --until-merged").status == 0
+    assert agent.run("synapse-git claim boat.png dock.png --until-merged").status == 0
+    assert agent.write("dock.png").ok
     member.write("boat.png")
     assert settled(owner, member) == {"boat.png"}
-    agent.run("synapse-git release --all")
+    agent.run("git restore dock.png; synapse-git release --all")
     agent.exit()
     member.done("git", "worktree", "remove", "--force", other)
 
