@@ -88,6 +88,7 @@ class Box:
         self._runtime: Path = hub_of._runtime if hub_of else Path(tempfile.mkdtemp(prefix="box-", dir="/tmp"))
         self._guest = hub_of is not None
         self.env = _environment(self.home, self._runtime)
+        self.env["PATH"] = _without_desktop(self.env["PATH"], self._runtime / "no-desktop")
         self.env[DEADLINE_VARIABLE] = str(self.deadline_factor)
         self.env["SYNAPSE_TEST_COMMIT_WAIT_S"] = "0"
         if hub_of:
@@ -244,6 +245,21 @@ def _environment(home: Path, runtime: Path) -> dict[str, str]:
         "XDG_CACHE_HOME": str(home / ".cache"),
         "GIT_CONFIG_NOSYSTEM": "1",
     }
+
+
+def _without_desktop(search_path: str, stubs: Path) -> str:
+    """Return ``search_path`` with the machine's notification programs hidden behind ones that do nothing.
+
+    A hub shows urgent warnings unless its user has turned that off, and would reach the developer's real desktop.
+    """
+    installed = [name for name in ("notify-send", "osascript") if shutil.which(name, path=search_path)]
+    if not installed:
+        return search_path
+    stubs.mkdir(exist_ok=True)
+    for name in installed:
+        (stubs / name).write_text("#!/bin/sh\n")
+        (stubs / name).chmod(0o755)
+    return search_path.replace(f"{PROGRAMS}:", f"{PROGRAMS}:{stubs}:", 1)
 
 
 def _text(raw: bytes) -> str:
