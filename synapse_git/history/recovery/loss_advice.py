@@ -7,6 +7,8 @@ the current file, and fails if other lines have replaced them. So this module tr
 import os
 from contextlib import closing, suppress
 
+from synapse_git.base import files
+from synapse_git.base.bounded import trim
 from synapse_git.base.errors import CheckoutError
 from synapse_git.history.recovery.loss_ids import LossId
 from synapse_git.history.recovery.losses import Loss
@@ -18,6 +20,11 @@ lazy from synapse_git.repo.git_objects import GitObjects
 # Limits for the trial merges in `_unmergeable`. For more files than this, the suggested command names a directory.
 _MAX_TRIED_FILES = 10
 _MAX_TRIED_BYTES = 200_000
+
+# The hub lists the losses again after each recorded change, and a trial starts Git. So it keeps each trial's result
+# until one of the tried files changes.
+_trial_results: dict[object, set[str]] = {}
+_MAX_TRIALS_KEPT = 1000
 
 
 def way_back(store: Store, common_dir: str, loss: Loss, *, on_one_line: bool = True) -> str:
@@ -42,20 +49,18 @@ def way_back(store: Store, common_dir: str, loss: Loss, *, on_one_line: bool = T
 
 def _unmergeable(store: Store, common_dir: str, loss: Loss) -> set[str]:
     """Return the files that a plain ``synapse-git recover`` would refuse to restore now. If in doubt, omit the file."""
-    blocked: set[str] = set()
-    kept = loss.kept
+    kept, loss_id = loss.kept, LossId.of(loss.entries)
     if len(kept) > _MAX_TRIED_FILES or not os.path.isdir(common_dir):
-        return blocked
+        return set()
     tried = {path for path in kept if _is_small_file(f"{loss.root}/{path}") and kept[path].size <= _MAX_TRIED_BYTES}
-    if not tried:
-        return blocked
-    with suppress(CheckoutError), closing(GitObjects(common_dir)) as objects:
-        reversals = Reversals(store, objects)
-        archive, loss_id = Archive(store, common_dir), LossId.of(loss.entries)
-        for version in archive.lost(lambda lost: lost.root == loss.root and lost.path in tried, loss=loss_id):
-            if reversals.of(version) is None:
-                blocked.add(version.path)
-    return blocked
+    trial = loss.root, loss_id, frozenset(files.stamp(f"{loss.root}/{path}") for path in tried)
+    if tried and trial not in _trial_results:
+        with suppress(CheckoutError), closing(GitObjects(common_dir)) as objects:
+            reversals, archive = Reversals(store, objects), Archive(store, common_dir)
+            versions = archive.lost(lambda lost: lost.root == loss.root and lost.path in tried, loss=loss_id)
+            _trial_results[trial] = {version.path for version in versions if reversals.of(version) is None}
+    trim(_trial_results, _MAX_TRIALS_KEPT)
+    return _trial_results.get(trial, set())
 
 
 def _is_small_file(path: str) -> bool:
