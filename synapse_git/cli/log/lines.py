@@ -174,6 +174,9 @@ def _overridden(event: Event) -> str:
 
 
 def _sent(event: Event) -> str:
+    # A notice with an `origin` comes from a team's owner, whose journal alone has the event, such as an expiry.
+    if event["sender"] == HUB_AGENT and event.get("origin"):
+        return f"the team's owner to {event['to']}: {texts.safe(event['body'], most=None)}"
     # The prefix `LANDING` marks a message that `land` has sent.
     if event["sender"] == HUB_AGENT or (event.get("client_msg_id") or "").startswith(LANDING):
         return ""  # the event that this message reports has its own line

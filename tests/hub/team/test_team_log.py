@@ -48,3 +48,12 @@ def test_the_owner_logs_joins_departures_and_removals(team):
     changes = [line.partition("the machine b ")[2] for line in log(owner).splitlines() if "the machine b " in line]
     verbs = ("joined", "left", "joined", "was removed from")
     assert changes == [f"{verb} the team {NAMESPACE}" for verb in verbs]
+
+
+def test_a_member_logs_that_its_claim_was_taken_away(shared):
+    owner, member = shared
+    member.done("synapse-git", "claim", "src/a.py", "-t", "login", agent="ben")
+    owner.done("synapse-git", "release", "-t", "login", "--force", "--reason", "trailer is due")
+    (line,) = [line for line in log(member).splitlines() if "trailer is due" in line]
+    assert "to ben" in line and "src/a.py" in line
+    assert log(owner).count("trailer is due") == 1
