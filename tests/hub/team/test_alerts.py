@@ -96,6 +96,20 @@ def test_a_claim_that_is_taken_away_alerts_for_the_files_with_work(people, is_hu
     until(lambda: not bob.alerts())
 
 
+def test_the_alert_about_a_lost_claim_ends_with_the_merge_of_her_work(people):
+    ana, bob = people
+    bob.sh("git switch -qc work; synapse-git claim src -t redraw; echo mine >>src/a.py")
+    settle(bob, ana)
+    ana.sh(f"{FORCE} -t redraw")
+    until(bob.alerts)
+    bob.sh("git commit -qam mine; git push -qu origin HEAD; git switch -q main")
+    assert bob.alerts()
+
+    ana.sh("git fetch -q; git merge -q --squash origin/work; git commit -qm squashed; git push -q")
+    bob.sh("git fetch -q")
+    until(lambda: not bob.alerts())
+
+
 def test_her_own_release_and_a_lost_claim_without_work_are_no_alerts(people):
     ana, bob = people
     bob.sh("synapse-git claim src/a.py src/b.py -t redraw; echo mine >>src/a.py")

@@ -7,19 +7,25 @@ Each such "alert" is an item under "Needs you", a line at her next commit, and o
 import os
 import threading
 import time
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 
 from msgspec.structs import replace
 
+from synapse_git.base.errors import SynapseError
 from synapse_git.history.recording.recorder import RecordedChange
+from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views import claim_alerts
 from synapse_git.views.claim_alerts import Alert, AlertCause, StoredAlerts
+from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.history_services.overview import notifications
 from synapse_hub.threads import in_background
+
+RiskCheck = Callable[[Checkout, set[str]], Iterable[str]]
 
 
 class Alerts:
@@ -33,6 +39,8 @@ class Alerts:
         self._lock = threading.Lock()
         # Other threads read this list, so it is replaced and never changed in place.
         self._alerts = claim_alerts.read(env)
+        # By cause and root: what the last `review` depended on.
+        self._reviewed: dict[tuple[AlertCause, str], object] = {}
 
     def paths_by_root(self, cause: AlertCause) -> dict[str, set[str]]:
         """Return the files that have an alert for ``cause``, by the real path of their checkout."""
@@ -61,6 +69,19 @@ class Alerts:
 
         with self._lock:
             self._store([alert for alert in self._alerts if not is_over(alert)])
+
+    def review(self, checkouts: Checkouts, cause: AlertCause, still_at_risk: RiskCheck, claims: object = None) -> None:
+        """Keep only those alerts for ``cause`` whose files ``still_at_risk`` returns.
+
+        That function may start Git, so it is called only after a ref or the caller's ``claims`` have changed.
+        """
+        for root, paths in self.paths_by_root(cause).items():
+            with suppress(SynapseError, OSError):
+                here = checkouts.at(root)
+                stamp = refs.all_refs_stamp(here.common_dir), claims
+                if self._reviewed.get((cause, root)) != stamp:
+                    self._reviewed[cause, root] = stamp
+                    self.remove(here, [cause], paths.difference(still_at_risk(here, paths)))
 
     def follow_discards(self, here: Checkout, changes: Sequence[RecordedChange]) -> None:
         """Remove the alerts of the files whose changes were discarded or stashed."""

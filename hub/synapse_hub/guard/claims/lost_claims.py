@@ -20,16 +20,21 @@ from synapse_git.base.bounded import trim
 from synapse_git.base.constants import NAMES_TREE
 from synapse_git.base.errors import SynapseError
 from synapse_git.base.versioned_files import Format
+from synapse_git.client import base_versions
+from synapse_git.merging import merged_branches
+from synapse_git.repo import checkout, commit_lists, git, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
+from synapse_git.repo.unused_worktrees import is_unused
 from synapse_git.views.claim_alerts import AlertCause
+from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.core import notices
 from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.core.events import Event, MessageSent
 from synapse_hub.guard.claims.alerts import Alerts
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
 from synapse_hub.guard.claims.merge_watch import MergeWatch
-from synapse_hub.guard.line_authors.checkouts import Checkouts
+from synapse_hub.guard.line_authors.checkouts import CheckoutLookup, Checkouts
 from synapse_hub.service.services import Services
 from synapse_hub.service.team.claim_records import narrowed, paths_of
 
@@ -84,13 +89,13 @@ class LostClaims:
             trim(self._ended, _MAX_ENDED)
 
     def poll(self) -> None:
-        """Add an alert for each new notice of a loss, and drop those of files that she has claimed again.
+        """Add an alert for each new notice of a loss, and drop those of files that she has claimed again or merged.
 
         This reads disks, so call it in a new thread each time.
         """
-        if not self._polling.acquire(blocking=False):
+        if self._polling.locked():
             return
-        try:
+        with self._polling:
             # A claim ends before its notice is sent. So take the notices first, and then look for the ends.
             messages = [self._messages.popleft() for _ in range(len(self._messages))]
             if self._compare_claims() or messages:
@@ -98,12 +103,7 @@ class LostClaims:
             for sent, ended in product(messages, [*self._ended.values()]):
                 if notices.tells_of_loss(sent, ended.claim):
                     self._alert(ended, sent.body)
-            for root, paths in self._alerts.paths_by_root(AlertCause.LOST).items():
-                with suppress(SynapseError, OSError):
-                    here = self._checkouts.at(root)
-                    self._alerts.remove(here, [AlertCause.LOST], self._claimed(here, paths))
-        finally:
-            self._polling.release()
+            self._alerts.review(self._checkouts, AlertCause.LOST, self._still_at_risk, self._held)
 
     def _compare_claims(self) -> bool:
         """Note which paths have left her claims since the last poll. Return true if her claims have changed."""
@@ -128,11 +128,30 @@ class LostClaims:
         with suppress(SynapseError, OSError):
             here = self._checkouts.at(os_paths.from_wire(entry.root))
             files = Spelling(here).all(ended.claim.covered(ended.work | self._ends.unfinished(here)))
-            unprotected = set(files) - self._claimed(here, files)
+            unprotected = self._unclaimed(here, files)
             self._alerts.add(here, AlertCause.LOST, unprotected, "no longer claimed", texts.safe(notice, most=None))
 
-    def _claimed(self, here: Checkout, paths: Collection[str]) -> set[str]:
-        """Return the ``paths`` that one of her present claims covers in ``here``."""
+    def _still_at_risk(self, here: Checkout, paths: Collection[str]) -> set[str]:
+        unclaimed = self._unclaimed(here, paths)
+        return unclaimed if unclaimed and self._has_work(here, unclaimed) else set()
+
+    def _unclaimed(self, here: Checkout, paths: Collection[str]) -> set[str]:
+        """Return the ``paths`` that none of her present claims covers in ``here``."""
         trees = ("", here.tree()), (here.namespace(), "")
         claims = [held.claim for held in self._held.values() if held.claim.tree in trees]
-        return {path for path in paths if any(claim.covered([here.spell(path)]) for claim in claims)}
+        return {path for path in paths if not any(claim.covered([here.spell(path)]) for claim in claims)}
+
+    def _has_work(self, here: Checkout, paths: set[str]) -> bool:
+        """Return true if one of ``paths`` has uncommitted or unmerged work in the clone of ``here``."""
+        lookup = CheckoutLookup(self._checkouts, here)
+        in_use = (there for there in lookup.worktrees(here) if there is here or not is_unused(there.git_dir))
+        if any(self._ends.unfinished(there).intersection(in_tree([*paths], here)) for there in in_use):
+            return True
+        # The commits of a file in a submodule are not searched, so its work may be unmerged.
+        is_in_submodule = any(checkout.root_around(f"{here.root}/{path}") != here.root for path in paths)
+        if is_in_submodule or not (base := base_versions.find(here)):
+            return True
+        unmerged = "--branches", "HEAD", "--glob=refs/stash*", f"^{base.ref.commit}"
+        newest = commit_lists.ids(git.offline(here.root), *unmerged, pathspecs=uncommitted.specs(paths), limit=1)
+        # After a squash or a rebase, the base has that commit's changes without the commit.
+        return not all(merged_branches.has_changes_of(here.common_dir, base.ref.commit, one) for one in newest)

@@ -11,17 +11,17 @@ import posixpath
 import time
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import closing, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import cache, partial
 from typing import NamedTuple
 
 from synapse_git.agents import agent_names
 from synapse_git.base import path_lists, texts
-from synapse_git.base.errors import CheckoutError, SynapseError
+from synapse_git.base.errors import CheckoutError
 from synapse_git.base.repo_paths import from_wire, to_wire
 from synapse_git.client import base_versions
 from synapse_git.history.lines.writers import names
-from synapse_git.repo import ancestry, checkout, commit_logs, git, lockable_files, refs, uncommitted
+from synapse_git.repo import ancestry, commit_logs, git, lockable_files, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.commit_lists import Walk
 from synapse_git.repo.git_objects import GitObjects
@@ -63,8 +63,6 @@ class OutdatedFiles:
     _work: WorkOwners
     _sessions: Sessions
     _alerts: Alerts
-    # By root: the commit that HEAD was at when the alerts there were last checked.
-    _heads: dict[str, str] = field(default_factory=dict)
 
     def check_edit(self, agent: str, here: Checkout, paths: list[str]) -> None:
         """Raise `Denied` if ``agent`` is about to make its first change to an outdated file, and does not know that."""
@@ -90,13 +88,7 @@ class OutdatedFiles:
 
     def poll(self) -> None:
         """Drop the alerts of the files that a move of HEAD, such as a pull, has brought up to date."""
-        for root, paths in self._alerts.paths_by_root(AlertCause.OUTDATED).items():
-            with suppress(SynapseError, OSError):
-                if self._heads.get(root) != (head := refs.head(checkout.at(root))):
-                    self._heads[root] = head
-                    here = self._checkouts.at(root)
-                    current = paths.difference(self._find(here, paths).newer_ids)
-                    self._alerts.remove(here, [AlertCause.OUTDATED], current)
+        self._alerts.review(self._checkouts, AlertCause.OUTDATED, lambda here, paths: self._find(here, paths).newer_ids)
 
     def _find(self, here: Checkout, paths: Collection[str]) -> _Outdated:
         """Find the ``paths`` of which the fetched base has a newer version, or the owner knows one."""
