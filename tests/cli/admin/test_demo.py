@@ -11,7 +11,7 @@ from tests.support.waiting import until
 
 
 def test_the_team_demo_shows_each_step_and_cleans_up(box, monkeypatch):
-    """Two simulated machines show a claim, a refusal, the merge that ends the claim, and a conflict warning."""
+    """Two simulated machines show a claim, a refusal, the merge, a lockable file, and a conflict warning."""
     scratch = Path(box.env["XDG_RUNTIME_DIR"], "t p")  # short enough for the sockets
     scratch.mkdir()
     monkeypatch.setattr(tempfile, "tempdir", str(scratch))
@@ -29,6 +29,8 @@ def test_the_team_demo_shows_each_step_and_cleans_up(box, monkeypatch):
         "> I am rewriting it",
         "SCOPE_CONFLICT",
         "check --wait 2m",
+        "*.svg lockable",
+        "release logo.svg --force",
         "will conflict with branch",
         "team init",
     ]
