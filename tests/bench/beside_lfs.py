@@ -2,24 +2,31 @@
 
 Three clones of one repository take turns: one with plain Git, one with Git LFS, and one on a member of a team. Gitea
 and the team's owner listen on loopback. Each command runs as a process of its own, and is timed by the wall clock.
+
+The variable ROUNDS sets the number of rounds.
 """
 
 import itertools
+import os
 import shutil
 import sys
 from collections.abc import Mapping
 from contextlib import ExitStack
 
+from synapse_git.client import hub_client
 from tests.bench.measure import Action, Row, medians, process
 from tests.hub.team.hosts import Host, join, start_team
 from tests.support import gitea
 from tests.support.box import PROGRAMS, Box
+from tests.support.waiting import settle, until
 
-ROUNDS = 15
+ROUNDS = int(os.environ.get("ROUNDS", "15"))
 # How many other files are held during the measurement.
 HELD = 100
 CLAIM_GOAL = 1.5
 LIST_GOAL = 3.0
+# What we add to a whole change with plain Git, as a share of what Git LFS adds.
+CHANGE_GOAL = 0.5
 _FILE = "src/a.py"
 _OURS = str(PROGRAMS / "synapse-git")
 
@@ -45,7 +52,7 @@ def rows(box: Box) -> list[Row]:
             host.done("git", "clone", "-q", url, ".")
         _lock(lfs, held)
         _claim(owner, ours, url, held)
-        return [*_lock_rows(lfs, ours), *_git_rows(plain, lfs, ours)]
+        return [*_lock_rows(lfs, ours), *_git_rows(plain, lfs, ours), *_whole_change_rows(plain, lfs, ours)]
 
 
 def _lock(lfs: Host, paths: list[str]) -> None:
@@ -96,6 +103,66 @@ def _git_rows(*hosts: Host) -> list[Row]:
         found.append(_row(f"a {verb} of a claimed file; baseline: with Git LFS", taken, "lfs"))
         found.append(_row("the same; baseline: plain Git", taken, "plain"))
     return found
+
+
+def _whole_change_rows(plain: Host, lfs: Host, ours: Host) -> list[Row]:
+    """Time the commit and the push of a lockable file. Git LFS also locks it before, and unlocks it afterwards.
+
+    Each round changes a new file, which nobody holds yet. The files are not stored in Git LFS, so no upload is timed.
+    """
+    hosts = (plain, lfs, ours)
+    for host in hosts:
+        _add_pictures(host)
+    changes = {host.name: _whole_change(host, uses_locks=host is lfs) for host in hosts}
+    # Our hub goes on working after a push, which must not slow down the next measurement.
+    taken = medians(changes, ROUNDS, dict.fromkeys(changes, lambda: settle(ours)))
+    until(lambda: _claimed(ours) >= set(_pictures(ours)))
+    added = {name: seconds - taken["plain"] for name, seconds in taken.items()}
+    return [
+        _row("a whole change of a lockable file; baseline: lock, commit, push and unlock with Git LFS", taken, "lfs"),
+        _row("the same; baseline: commit and push with plain Git", taken, "plain"),
+        _row("what we add to plain Git; baseline: what Git LFS adds", added, "lfs", CHANGE_GOAL),
+    ]
+
+
+def _pictures(host: Host) -> list[str]:
+    """The lockable files that ``host`` changes: one for each round, and one for the warm-up."""
+    return [f"pictures/{host.name}-{number}.png" for number in range(ROUNDS + 1)]
+
+
+def _add_pictures(host: Host) -> None:
+    for path in _pictures(host):
+        host.write(path)
+    host.done("git", "add", ".")
+    host.done("git", "commit", "-qm", "pictures")
+    # The attribute comes afterwards, or adding the pictures would claim them.
+    host.write(".gitattributes", "*.png lockable\n")
+    host.done("git", "add", ".")
+    host.done("git", "commit", "-qm", "lockable")
+    host.done("git", "push", "-q", "origin", f"HEAD:refs/heads/{host.name}")
+
+
+def _whole_change(host: Host, *, uses_locks: bool) -> Action:
+    pictures = iter(_pictures(host))
+
+    def git(*words: str) -> None:
+        process(["git", *words], host.env, host.repo)()
+
+    def change() -> None:
+        path = next(pictures)
+        if uses_locks:
+            git("lfs", "lock", path)
+        host.write(path, "painted\n")
+        git("commit", "-qam", "paint")
+        git("push", "-q", "origin", f"HEAD:refs/heads/{host.name}")
+        if uses_locks:
+            git("lfs", "unlock", path)
+
+    return change
+
+
+def _claimed(host: Host) -> set[str]:
+    return {*claim["paths"] for claim in hub_client.claims(host.env)}
 
 
 def _change(host: Host) -> Action:
