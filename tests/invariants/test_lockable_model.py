@@ -21,10 +21,7 @@ from tests.hub.team.hosts import Host, heard, invite, join, origin, start_team
 from tests.support.waiting import settle, until
 
 PICTURES = ("boat.png", "dock.png", "gull.png")
-# A play goes on after its usual length until the machines have contended. Who wins a file after an outage is a race, so
-# a seed does not always give the same play.
-USUAL_STEPS, MAX_STEPS = times(20, 40), 200
-CONTENTION = ("refused", "freed by a merge", "freed otherwise")
+STEPS = times(15, 40)
 # How often each move is chosen, if it is possible.
 MOVES = {"commit": 9, "merge": 9, "discard": 5, "stash": 5, "pop_stash": 5, "new_branch": 5, "save": 4}
 MOVES |= dict.fromkeys(("switch", "delete_branch", "drop_stash", "stop_owner", "stop_member"), 2)
@@ -82,6 +79,7 @@ class Play:
         self.owner, *self.members = machines
         self.story = [f"seed {seed}"]
         self.counts = Counter()
+        self.pictures = PICTURES
         # The marks whose merge no running machine had fetched at the last check of the claims.
         self.work = set()
         # The unmerged marks for which their machine must hold a claim.
@@ -104,7 +102,7 @@ class Play:
         return [machine for machine in self.machines if machine.is_up]
 
     def change(self, machine):
-        mark = Mark(machine.name, self.random.choice(PICTURES), str(len(self.story)))
+        mark = Mark(machine.name, self.random.choice(self.pictures), str(len(self.story)))
         self.tell("  of", mark.path)
         with (machine.repo / mark.path).open("a") as picture:
             print("mark", *mark, file=picture)
@@ -325,19 +323,29 @@ class Play:
             self.fetch(machine)
         self.check()
 
-    def has_contended(self):
-        return all(self.counts[event] for event in CONTENTION)
+    def play(self, machine, move):
+        self.tell(machine.name, move)
+        getattr(self, move)(machine)
+        self.check()
+
+    def open(self):
+        """Let two machines contend for one picture, so that even a short play has a refusal and freed claims."""
+        first, second = self.random.sample(self.machines, 2)
+        self.pictures = PICTURES[:1]
+        self.play(first, "commit")
+        self.play(second, "commit")
+        self.play(first, "merge")
+        self.play(second, "save")
+        self.play(second, "discard")
+        self.pictures = PICTURES
 
     def run(self):
-        for step in range(1, MAX_STEPS):
+        self.open()
+        for _ in range(STEPS):
             machine = self.random.choice(self.machines)
             moves = self.possible_moves(machine)
             (move,) = self.random.choices(moves, [MOVES[move] for move in moves])
-            self.tell(f"{step}.", machine.name, move)
-            getattr(self, move)(machine)
-            self.check()
-            if step >= USUAL_STEPS and self.has_contended():
-                break
+            self.play(machine, move)
         # The claims that the clean-up ends would prove nothing about the play.
         counts = self.counts.copy()
         self.give_up_all_work()
@@ -379,4 +387,4 @@ def test_one_machine_at_a_time_commits_a_lockable_file_and_no_claim_outlives_its
     play = Play(forge, machines, seed)
     counts = play.run()
     print(*play.story, dict(counts), sep="\n")
-    assert all(counts[event] for event in CONTENTION), counts
+    assert counts["refused"] and counts["freed by a merge"] and counts["freed otherwise"], counts
