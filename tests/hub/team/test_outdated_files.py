@@ -106,3 +106,15 @@ def test_a_merge_under_an_ordinary_claim_is_recorded_too(people):
     assert "newer version" in SimulatedAgent.started(ana).append("src/a.py", check=False).refusal
     ana.sh("git switch -q apart")
     assert SimulatedAgent.started(ana).append("src/a.py").ok
+
+
+def test_a_save_while_the_owner_is_away_is_checked_when_it_is_back(people):
+    ana, bob = people
+    merge(ana, ana, CHANGE)
+    settle(bob)
+    ana.stop_hub()
+    bob.write("src/a.py")
+    assert bob.alerts() == []
+    settle(ana)
+    (item,) = until(bob.alerts)
+    assert item["text"] == "changed here, but origin/main has a newer version: src/a.py"

@@ -25,6 +25,7 @@ from synapse_git.repo.spelling import Spelling
 from synapse_hub.core.claim import Claim, machine_of
 from synapse_hub.core.commands import SendMessage, TakeClaim
 from synapse_hub.guard.claims.merge_watch import MergeWatch
+from synapse_hub.guard.claims.outdated_files import OutdatedFiles
 from synapse_hub.guard.claims.postponed_claims import Place, PostponedClaims, settle
 from synapse_hub.guard.claims.presence import Presence
 from synapse_hub.guard.line_authors.checkouts import Checkouts
@@ -52,6 +53,7 @@ class LockableClaims:
     _checkouts: Checkouts
     _presence: Presence
     _merges: MergeWatch
+    _outdated: OutdatedFiles
     postponed: PostponedClaims
     person: str = field(default_factory=agent_names.person)
     _lock: threading.Lock = field(default_factory=threading.Lock)
@@ -112,6 +114,9 @@ class LockableClaims:
         if due := self._due(here, place, set(place.waiting)):
             with_work = self._merges.files_with_work(here, place.work, due)
             settle(place, due - with_work)
+            # Their versions could not be checked at the change, if the owner was away or Git was writing.
+            in_git = [path.removeprefix(f"{here.prefix}/") for path in Spelling(here).all(with_work)]
+            self._outdated.check_save(here, in_git)
             self._merges.expect(place.namespace, with_work)
             for warning in self._attempt(here, place, with_work, is_made=True):
                 self.tell_user(warning)
