@@ -23,7 +23,7 @@ from tests.faults.scale import long_only
 from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, heard, join, origin, start_team
 from tests.hub.team.proxy import Proxy
 from tests.support.box import Box
-from tests.support.waiting import until
+from tests.support.waiting import settle, until
 
 
 @pytest.fixture
@@ -39,6 +39,8 @@ def between(box: Box, tmp_path: Path) -> Iterator[tuple[Host, Host, Proxy]]:
             assert joined.code == 0, joined.text
             # The first exchange after a start may be put off by a second.
             assert b.synapse("claim", "docs", "-t", "warm", agent="ben").code == 0
+            # The member reports on a new claim in the background. The proxy must not take that for a test's request.
+            settle(b, a, b)
             yield a, b, proxy
 
 
