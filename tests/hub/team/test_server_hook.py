@@ -64,6 +64,14 @@ def propose(holder):
     until(is_reported)
 
 
+def test_doctor_names_the_servers_hook_and_fails_if_it_cannot_run(site):
+    report = site.server.synapse("doctor", cwd=site.repository)
+    assert "pushes are checked by" in report.text and "no repository is protected" not in report.text
+    (site.repository / "hooks/pre-receive").chmod(0o644)
+    report = site.server.synapse("doctor", cwd=site.repository)
+    assert report.code == 1 and "chmod +x" in report.text
+
+
 def test_a_claimed_file_is_refused_until_the_printed_release_has_run(site):
     assert_passes(push(site.outsider, "src/b.py"))
     assert_passes(push(site.outsider, "src/a.py", "heads/topic"))
