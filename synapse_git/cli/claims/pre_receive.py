@@ -116,7 +116,7 @@ def _is_null(object_id: str) -> bool:
 def _list_claims(context: Context, git_dir: str, owner_url: str | None) -> Mapping[str, Any]:
     """Return the team's claims as a hub's JSON: from the owner at ``owner_url``, or else from this machine's hub."""
     if owner_url:
-        return owner_connection.read_claims(owner_url, context.env)
+        return owner_connection.read_claims(owner_url, context.env) | {"is_current": True}
     values = git_config.cached(git_dir).settings
     if not (namespace := settings.NAMESPACE.get(values)):
         raise CheckoutError("the server's repository names no team. Run in it: git config synapse.namespace NAME")
@@ -136,14 +136,16 @@ def _first_refusal(
     """Return the JSON verdict on the first update that a claim in ``listing`` refuses, or None if all pass."""
     for branch, update in updates.items():
         if found := recognition.trespasses(repository, update, listing["claims"]):
-            return recognition.verdict(found) | _explanation(branch, found) | {"now": listing["now"]}
+            return recognition.verdict(found) | _explanation(branch, found, listing) | {"now": listing["now"]}
     return None
 
 
-def _explanation(branch: str, found: Sequence[Trespass]) -> dict[str, str]:
+def _explanation(branch: str, found: Sequence[Trespass], listing: Mapping[str, Any]) -> dict[str, str]:
     paths = sorted({*trespass.paths for trespass in found})[:MAX_NAMED_CONFLICTS]
     release = f"synapse-git release {' '.join(map(texts.shell_path, paths))} --force --reason WHY"
+    # Only the team's owner can end a claim.
+    when = "anyway" if listing["is_current"] else "once the team's owner is back"
     return {
         "detail": f"push refused: it changes claimed files on {branch}, and not as their holder has",
-        "fix": f"Ask the holder. To end the claim anyway, run at the top of a clone that has joined: {release}",
+        "fix": f"Ask the holder. To end the claim {when}, run at the top of a clone that has joined: {release}",
     }
