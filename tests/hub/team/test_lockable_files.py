@@ -336,8 +336,9 @@ def test_only_a_release_that_names_the_file_frees_it(team):
     owner, member = team
     sh(member, "echo more | tee -a boat.png dock.png")
     until(lambda: claimed(owner) == {"boat.png", "dock.png"})
-    assert member.synapse("release").code != 0
-    member.done("synapse-git", "release", "--all")
+    bare = member.synapse("release")
+    assert bare.code != 0 and "Held until the merge: boat.png, dock.png" in bare.text
+    assert "Held until the merge: boat.png, dock.png" in member.done("synapse-git", "release", "--all")
     advice = owner.synapse("claim", "boat.png").err.rpartition("(this is logged):")[2].splitlines()[0]
     sh(owner, advice)
     assert settled(owner, member) == {"dock.png"}
