@@ -76,6 +76,8 @@ class Narrator:
         # The unnamed claims, and the claims of running commands. Both are keyed by (namespace, task id).
         self._claims: dict[tuple[str, str], _Claim] = {}
         self._runs: dict[tuple[str, str], Claim] = {}
+        # The claims that were taken from another machine, which has not yet confirmed that. The keys are as above.
+        self._revoked: set[tuple[str, str]] = set()
         # Each agent's last refusal, and the line that reports it.
         self._last_refusals: dict[str, tuple[Event, LogLine]] = {}
         # The refusal lines to which repeats can be added, keyed by their text.
@@ -86,6 +88,8 @@ class Narrator:
         # In a team, an event may only carry an `entry` for the log, which has the form of another event.
         if event["kind"] == "forward_settled":
             event = {**event, **event.get("entry", {})}
+        if self._confirms_revocation(event):
+            return None
         claim = event.get("claim") or event
         # Paths that were forced out of a claim are an unnamed claim until it ends, and only that end gets a line.
         if event.get("part_of"):
@@ -111,6 +115,20 @@ class Narrator:
         if text and event.get("call_s"):
             return LogLine(event["at"], text, approves_from=event["at"] - event["call_s"])
         return LogLine(event["at"], text) if text else None
+
+    def _confirms_revocation(self, event: Event) -> bool:
+        """Track the revoked claims. Return true if the event ends one, since the revocation already has its line.
+
+        A claim on another machine ends in two steps: it is revoked, and then that machine releases it or it expires.
+        """
+        claim = event.get("claim") or event
+        key = claim.get("namespace", ""), claim.get("task_id", "")
+        was_revoked = key in self._revoked
+        if event["kind"] == "claim_revoked":
+            self._revoked.add(key)
+        elif event["kind"] in ("claim_granted", "claim_released", "lease_expired"):
+            self._revoked.discard(key)
+        return was_revoked and event["kind"] in ("claim_released", "lease_expired")
 
     def _follow_run(self, event: Event) -> str:
         """Track the claims of `synapse-git run`. Return a text if the event ends such a run, and otherwise ''."""

@@ -56,4 +56,5 @@ def test_a_member_logs_that_its_claim_was_taken_away(shared):
     owner.done("synapse-git", "release", "-t", "login", "--force", "--reason", "trailer is due")
     (line,) = [line for line in log(member).splitlines() if "trailer is due" in line]
     assert "to ben" in line and "src/a.py" in line
-    assert log(owner).count("trailer is due") == 1
+    logged = log(owner)
+    assert logged.count("trailer is due") == 1 and "ben released" not in logged

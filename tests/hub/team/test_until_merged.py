@@ -48,6 +48,8 @@ def test_a_commit_right_after_the_pull_is_not_refused(box, team):
     script = "git pull -q && echo mine >>src/a.py && git commit -qam mine"
     allowed(owner.run("sh", "-c", script, agent="bob"))
     until(lambda: "ended with the merge" in member.done("synapse-git", "inbox", agent="ana"))
+    settle(member, owner)
+    assert owner.done("synapse-git", "log").count("ended with the merge") == 1
 
 
 @pytest.mark.parametrize("has_ended", [False, True])
