@@ -16,7 +16,7 @@ from itertools import islice
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths
-from synapse_git.base.bounded import trim
+from synapse_git.base.bounded import put_newest, trim
 from synapse_git.repo import git
 lazy from synapse_git.repo import partial_clones
 
@@ -139,14 +139,13 @@ class GitObjects:
 
     def _tree(self, name: str) -> dict[str, TreeEntry]:
         with self._lock:
-            entries = self._trees.pop(name, None)
+            entries = self._trees.get(name)
             if entries is None:
                 raw = self.read(f"{name}^{{tree}}", 1 << 30)
                 if raw is None:
                     raise git.GitFailed(f"Git cannot read the tree of {name} in {self.common_dir}")
                 entries = dict(_parse_tree(raw, len(name) // 2))
-            self._trees[name] = entries
-            trim(self._trees, _MAX_CACHED_TREES)
+            put_newest(self._trees, name, entries, _MAX_CACHED_TREES)
             return entries
 
     def _request(self, names: Iterable[str]) -> None:

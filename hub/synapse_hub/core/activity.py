@@ -12,7 +12,7 @@ from itertools import islice
 from typing import NamedTuple
 
 from synapse_git.agents import agent_names
-from synapse_git.base.bounded import trim
+from synapse_git.base.bounded import put_newest, trim
 from synapse_git.base.constants import EDIT_INTENT_SECONDS, MAX_REMEMBERED_EDITS, PRESENCE_SECONDS
 
 _MAX_AGENTS = 1000
@@ -47,9 +47,7 @@ class CheckoutActivity:
 
     def enter(self, agent: str, at: float) -> None:
         """Record that ``agent`` worked here at the time ``at``."""
-        self.active.pop(agent, None)
-        self.active[agent] = at
-        trim(self.active, _MAX_AGENTS)
+        put_newest(self.active, agent, at, _MAX_AGENTS)
 
     def leave(self, agent: str) -> None:
         """Forget ``agent`` and its subagents, since its session has ended."""
@@ -116,6 +114,4 @@ class CheckoutActivity:
         return paths_by_agent
 
     def _put(self, path: str, agent: str, edit: _Edit) -> None:
-        self._edits.pop((path, agent), None)
-        self._edits[path, agent] = edit
-        trim(self._edits, MAX_REMEMBERED_EDITS)
+        put_newest(self._edits, (path, agent), edit, MAX_REMEMBERED_EDITS)

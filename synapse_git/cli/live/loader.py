@@ -6,7 +6,7 @@ from contextvars import copy_context
 from typing import NamedTuple
 
 from synapse_git.base import texts
-from synapse_git.base.bounded import trim
+from synapse_git.base.bounded import put_newest
 from synapse_git.base.errors import SynapseError
 
 _MAX_KEPT = 50
@@ -53,7 +53,5 @@ class Loader[T]:
             loaded = Loaded(problem=texts.safe(error, most=None))
         with self._lock:
             self._running.discard(key)
-            self._kept.pop(key, None)
-            self._kept[key] = stamp, loaded
-            trim(self._kept, _MAX_KEPT)
+            put_newest(self._kept, key, (stamp, loaded), _MAX_KEPT)
         self._wake()

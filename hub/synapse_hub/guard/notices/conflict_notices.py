@@ -17,7 +17,7 @@ import msgspec
 from synapse_git.agents import agent_names
 from synapse_git.agents.agent_names import session_of
 from synapse_git.base import row_lists, texts
-from synapse_git.base.bounded import trim
+from synapse_git.base.bounded import put_newest, trim
 from synapse_git.base.repo_paths import from_wire, show
 from synapse_git.landing.model import state as landing_state
 from synapse_git.merging import break_wording, wording
@@ -142,9 +142,8 @@ class ConflictNotices:
     def _just_ended(self, agent: str, prefix: str, conflicts: Sequence[Conflict], told: Collection[str]) -> list[Clash]:
         """Remember the current clashes, and return the reported ones that have gone since the previous hook."""
         current = {prefix + _key(conflict, clash): clash for conflict in conflicts for clash in conflict.files}
-        previous = self._previous.pop((agent, prefix), {})
-        self._previous[agent, prefix] = current
-        trim(self._previous, _MAX_AGENTS)
+        previous = self._previous.get((agent, prefix), {})
+        put_newest(self._previous, (agent, prefix), current, _MAX_AGENTS)
         return [clash for key, clash in previous.items() if key in told and key not in current]
 
     def _is_own(self, agent: str, here: Checkout, item: Clash | Break, theirs: Party, lines: LineClaims) -> bool:

@@ -23,7 +23,7 @@ from weakref import WeakKeyDictionary
 
 from synapse_git.agents import agent_names
 from synapse_git.base import deadlines
-from synapse_git.base.bounded import trim
+from synapse_git.base.bounded import put_newest, trim
 from synapse_git.base.errors import SynapseError
 from synapse_git.history.storage.store import Store
 from synapse_hub.guard.sessions import tokens
@@ -118,9 +118,8 @@ class Notices:
     def begin_answer(self, agent: str) -> None:
         """Register the current answer, and wait for the previous one, so that parallel hooks do not repeat a notice."""
         with self._lock:
-            previous = self._last_answers.pop(agent, None)
-            self._last_answers[agent] = receipts.current()
-            trim(self._last_answers, MAX_AGENTS)
+            previous = self._last_answers.get(agent)
+            put_newest(self._last_answers, agent, receipts.current(), MAX_AGENTS)
         if previous:
             previous.wait(_PREVIOUS_ANSWER_S)
 
