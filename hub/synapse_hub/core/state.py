@@ -237,6 +237,13 @@ def with_claim(state: State, key: TaskKey, claim: Claim | None) -> State:
     )
 
 
+def with_claims(state: State, claims: Iterable[Claim]) -> State:
+    """Add ``claims``. Each replaces any earlier claim on its task."""
+    for claim in claims:
+        state = with_claim(state, claim.key, claim)
+    return state
+
+
 def _index_entries(claim: Claim | None) -> set[tuple[TreeKey, str]]:
     return {(claim.tree, path) for path in claim.scope()} if claim else set()
 

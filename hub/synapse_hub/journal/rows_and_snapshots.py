@@ -28,7 +28,7 @@ from synapse_hub.core.merged_versions import MergedVersion
 from synapse_hub.core.names import Names
 from synapse_hub.core.namespace_owners import Governed, Team
 from synapse_hub.core.persistent_map import Map
-from synapse_hub.core.state import State, with_claim
+from synapse_hub.core.state import State, with_claims
 from synapse_hub.journal import formats
 
 # The hash that the first row uses in place of a previous row's hash.
@@ -203,6 +203,4 @@ def restore(snapshot: Snapshot) -> State:
             ExpiringMap.of(image.keys),
         ),
     )
-    for claim in image.claims:
-        state = with_claim(state, claim.key, claim)
-    return state
+    return with_claims(state, image.claims)

@@ -19,7 +19,7 @@ from synapse_hub.core.commands import HandOff, ProbeClaim, TakeClaim
 from synapse_hub.core.events import made_from
 from synapse_hub.core.grant_claim import decide_probe
 from synapse_hub.core.refusals import Refusal
-from synapse_hub.core.state import State, with_claim
+from synapse_hub.core.state import State, with_claims
 from synapse_hub.service.services import Services
 from synapse_hub.service.team.claim_records import narrowed, paths_of
 from synapse_hub.writer import Answered
@@ -51,7 +51,7 @@ def refusal_by_team_claims(services: Services, command: TakeClaim) -> Refusal | 
     held = claims.in_worktree(entry.worktree)
     if not any(claims.is_in_team(claim.namespace) for claim in held):
         return None
-    outcome = decide_probe(_state_of(held), command, services.hub.now())
+    outcome = decide_probe(with_claims(State(), held), command, services.hub.now())
     return outcome if isinstance(outcome, Refusal) else None
 
 
@@ -73,7 +73,7 @@ def refusal_by_other_tree(services: Services, command: TakeClaim, typed_in: str)
         is_probed = claim.worktree == worktree and claim.key in services.hub.state.claims
         if claim.namespace == command.namespace and claim.worktree != command.worktree and not is_probed:
             overlooked.append(part)
-    outcome = decide_probe(_state_of(overlooked), replace(command, worktree=worktree), services.hub.now())
+    outcome = decide_probe(with_claims(State(), overlooked), replace(command, worktree=worktree), services.hub.now())
     return outcome if isinstance(outcome, Refusal) else None
 
 
@@ -83,17 +83,10 @@ def refusal_of_handoff(services: Services, command: HandOff) -> Refusal | None:
         held = services.claims.in_worktree(worktree)
         # Claims in different namespaces may be granted by different hubs, so compare them here.
         if len({claim.namespace for claim in held}) > 1:
-            outcome = decide_handoff(_state_of(held), command, services.hub.now())
+            outcome = decide_handoff(with_claims(State(), held), command, services.hub.now())
             if isinstance(outcome, Refusal) and outcome.reason == "SCOPE_CONFLICT":
                 return outcome
     return None
-
-
-def _state_of(claims: list[Claim]) -> State:
-    state = State()
-    for claim in claims:
-        state = with_claim(state, claim.key, claim)
-    return state
 
 
 async def confirm(services: Services, probe: ProbeClaim, before: Claim | None) -> Answered | None:

@@ -25,7 +25,7 @@ from synapse_hub.async_writer import transact
 from synapse_hub.core.automatic_claims import paths_within
 from synapse_hub.core.claim import Claim, TaskKey, TreeKey, comparable, tree_key
 from synapse_hub.core.commands import EndFinished, HandOff, ReleaseClaim, TakeClaim, TaskCommand
-from synapse_hub.core.state import State, with_claim
+from synapse_hub.core.state import State, with_claims
 from synapse_hub.peers.forwarding import Forwarder
 from synapse_hub.peers.lease_cache import LeaseCache
 from synapse_hub.peers.membership import Membership
@@ -95,9 +95,7 @@ class MachineClaims:
             cached_state, cached_forwarded, cached_result = cached
             if cached_state is state and cached_forwarded == forwarded:
                 return cached_result
-        combined = state
-        for claim in forwarded:
-            combined = with_claim(combined, claim.key, claim)
+        combined = with_claims(state, forwarded)
         self._combined = state, forwarded, combined
         return combined
 

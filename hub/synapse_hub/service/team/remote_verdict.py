@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from synapse_git.base import texts, unchecked_changes
 from synapse_hub.core import path_index
 from synapse_hub.core.refusals import Decided
-from synapse_hub.core.state import State, with_claim
+from synapse_hub.core.state import State, with_claims
 from synapse_hub.core.verdict import Query, Verdict
 from synapse_hub.peers.owner_answers import OwnerAllowed, OwnerAnswer
 from synapse_hub.service.services import Services
@@ -94,12 +94,11 @@ class RemoteVerdict:
         Spec: INV-MH-5
         """
         contested = self.contested(paths)
-        question, state, now = self._question, State(), self._services.hub.now()
-        for claim in self._cache.others_near(question.namespace, question.worktree, contested, now):
-            # This machine's fetch may prove that the claim's work is merged, which the owner would end it for.
-            if not self._services.merges.is_proved(claim):
-                state = with_claim(state, claim.key, claim)
-        verdict = Verdict(state, question, now)
+        question, now = self._question, self._services.hub.now()
+        nearby = self._cache.others_near(question.namespace, question.worktree, contested, now)
+        # This machine's fetch may prove that a claim's work is merged, which the owner would end it for.
+        unmerged = [claim for claim in nearby if not self._services.merges.is_proved(claim)]
+        verdict = Verdict(with_claims(State(), unmerged), question, now)
         verdict.judge(contested)
         if not verdict.refused:
             return None
