@@ -1,14 +1,34 @@
-"""Translate the agent names in a request to this hub's names, and find the hub that decides the request.
+"""Describe who sends a request, translate its agent names to this hub's, and find the hub that decides it.
 
 In a team, each machine runs a hub, and one hub (the owner) grants the claims. Two machines may each have an agent
 called `ana`. So the owner prefixes the name with the hub that sent the request, as in `laptop/ana`.
 """
 
 import hashlib
+from collections.abc import Callable
+from typing import NamedTuple
 
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.service.fields import agent_name
 from synapse_hub.service.services import Services
+
+
+class Caller(NamedTuple):
+    """The client that asks for a verdict, and how it will use the verdict."""
+
+    # The identity that the caller's quota is charged to.
+    principal: str
+    # The hub that asks on behalf of its agent, or '' for a client on this machine.
+    hub: str = ""
+    # Takes the name of a claim's holder, and returns true if the caller outranks that holder. The holder's claims then
+    # do not count against the caller.
+    outranks: Callable[[str], bool] | None = None
+    # The change will be made whatever the verdict. It is logged as an override, so no refusal is logged.
+    overrides: bool = False
+    # The caller will only warn of a conflict. The journal entry then says so.
+    only_warns: bool = False
+    # The setting `synapse.guard.ownerDown`. With '', a missing answer of the owner is returned as an error.
+    owner_down: str = ""
 
 
 def digest(secret: str) -> str:

@@ -8,8 +8,9 @@ from collections.abc import Callable, Sequence
 from synapse_git.agents.consent import encode
 from synapse_hub.core.refusals import Decided
 from synapse_hub.core.verdict import Query
+from synapse_hub.service.callers import Caller
 from synapse_hub.service.services import PersonsConsent, Services
-from synapse_hub.service.verdicts import Caller, Judgement, QueryTrial
+from synapse_hub.service.verdicts import Judgement, QueryTrial
 from synapse_hub.writer import Answered
 
 

@@ -5,8 +5,9 @@ import time
 from pathlib import Path
 
 from synapse_hub.core.verdict import Query
+from synapse_hub.service.callers import Caller
 from synapse_hub.service.services import Services
-from synapse_hub.service.verdicts import Caller, EditTrial
+from synapse_hub.service.verdicts import EditTrial
 from tests.hub.services import running
 
 

@@ -19,9 +19,9 @@ from synapse_hub.guard.claims.proposed_change import Action
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.sessions.notice_kinds import Committed
 from synapse_hub.guard.sessions.registry import Sessions
-from synapse_hub.service.callers import of_user
+from synapse_hub.service.callers import Caller, of_user
 from synapse_hub.service.services import Services
-from synapse_hub.service.verdicts import Caller, QueryTrial
+from synapse_hub.service.verdicts import QueryTrial
 
 
 class MoveNotices:

@@ -16,6 +16,7 @@ from synapse_hub.core.refusals import Decided
 from synapse_hub.core.state import State, with_claims
 from synapse_hub.core.verdict import Query, Verdict
 from synapse_hub.peers.owner_answers import OwnerAllowed, OwnerAnswer
+from synapse_hub.service.callers import Caller
 from synapse_hub.service.services import Services
 
 
@@ -25,17 +26,13 @@ def allowing_verdict() -> Decided:
 
 
 class RemoteVerdict:
-    """Asks the hub ``owner``, on behalf of ``principal``, about the paths that no cached claim permits."""
+    """Asks the hub ``owner``, on behalf of ``caller``, about the paths that no cached claim permits."""
 
-    def __init__(
-        self, services: Services, question: Query, owner: str, principal: str, *, overriding: bool, only_warns: bool
-    ) -> None:
+    def __init__(self, services: Services, question: Query, owner: str, caller: Caller) -> None:
         self._services = services
         self._owner = owner
         self._question = question
-        self._principal = principal
-        self._overriding = overriding
-        self._only_warns = only_warns
+        self._caller = caller
         self._cache = services.leases.of(owner)
 
     def contested(self, paths: Iterable[str]) -> list[str]:
@@ -75,11 +72,13 @@ class RemoteVerdict:
             flags = {
                 "synapse-claim": locks,
                 "synapse-query": query or agent != self._question.agent,
-                "synapse-overriding": self._overriding,
-                "synapse-only-warns": self._only_warns,
+                "synapse-overriding": self._caller.overrides,
+                "synapse-only-warns": self._caller.only_warns,
             }
             headers = {name: "1" for name, wanted in flags.items() if wanted}
-            answer = await services.forwarder.verdict(self._owner, question, group_paths, self._principal, headers)
+            answer = await services.forwarder.verdict(
+                self._owner, question, group_paths, self._caller.principal, headers
+            )
             if not isinstance(answer, OwnerAllowed):
                 return answer
             if not is_covered:
