@@ -10,7 +10,7 @@ import os
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from functools import cache, cached_property
+from functools import cache
 from typing import NamedTuple
 
 from synapse_git.agents.known_actors import KnownActors
@@ -97,7 +97,7 @@ class _Repository:
     def __init__(self, store: Store, common_dir: str, branches: Branches) -> None:
         self._store = store
         self._common_dir = common_dir
-        self._read_branches = branches
+        self._branches = cache(branches)
         self._root_of = cache(store.root_of)
         self._commit_times = cache(self._read_commit_times)
 
@@ -146,7 +146,7 @@ class _Repository:
         commits = [commit for commit, at in self._commit_times(turn.agent).items() if turn.start <= at < turn.end]
         if not commits:
             return False
-        branch = self._branches.get(self._root_of(last.worktree))
+        branch = self._branches().get(self._root_of(last.worktree))
         # After a rebase the turn's commits have other ids, and only the branch's tip shows that they are pushed.
         if self._are_pushed(commits) or (branch and branch.head and self._are_pushed([branch.head])):
             return False
@@ -166,7 +166,3 @@ class _Repository:
     def _read_commit_times(self, agent: str) -> dict[str, float]:
         facts = self._store.facts_of_author(agent)
         return {commit: json.loads(raw).get("at", 0.0) for kind, commit, raw in facts if kind == "commit"}
-
-    @cached_property
-    def _branches(self) -> Mapping[str, BranchState]:
-        return self._read_branches()

@@ -12,7 +12,6 @@ from functools import partial
 from itertools import chain
 
 from synapse_git.agents import agent_names, agent_tasks, pending_calls
-from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base import files, layout
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.landing.model import activity, results
@@ -28,11 +27,9 @@ from synapse_hub.history_services.overview import colleague_messages
 from synapse_hub.history_services.overview.details import Details, Location
 from synapse_hub.history_services.overview.places import clock_ahead
 from synapse_hub.history_services.overview.refreshed import Refreshed, StampedReader
-from synapse_hub.service.checkout_memory import CheckoutMemory
 from synapse_hub.service.scratch_worktrees import is_scratch
-from synapse_hub.service.waiters import Waiters
+from synapse_hub.service.services import Services
 from synapse_hub.threads import in_own_thread
-from synapse_hub.writer import Hub
 
 _PATIENCE_S = 2.0
 # Read a backlog again after this time even if nothing has changed on disk, because reports of lost changes expire.
@@ -48,14 +45,12 @@ class Attention:
     leaves the list stale.
     """
 
-    def __init__(
-        self, hub: Hub, checkouts: CheckoutMemory, waiters: Waiters, actors: Callable[[], KnownActors]
-    ) -> None:
-        self._actors = actors
-        self._waiters = waiters
-        self._hub = hub
+    def __init__(self, services: Services) -> None:
+        self._actors = services.actors
+        self._waiters = services.waiters
+        self._hub = services.hub
         self._person = agent_names.person(os.environ)
-        self._checkouts = checkouts
+        self._checkouts = services.checkouts
         self._backlogs = Refreshed[str, list[Item]]()
         # By repository: the stamp of its branches, and their states.
         self._branches: dict[str, tuple[object, Mapping[str, BranchState]]] = {}

@@ -61,21 +61,8 @@ class Notifications:
 
     def follow(self, events: Sequence[Event], state: State) -> None:
         """Report the refusals among ``events``, and the messages that are addressed to the user."""
-        for event in events:
-            match event:
-                # The user was asked about this call and did not approve it, so they know already.
-                case GuardDenied(action=constants.DECLINED_ACTION):
-                    continue
-                # `is_session` is true for the generated name of an agent, such as claude-1. A message to any other name
-                # counts as one to the user.
-                case ClaimDenied() | GuardDenied() if agent_names.is_session(event.agent):
-                    report = news(event, Reader(agent_names.person()))
-                case MessageSent() if (
-                    event.to and not agent_names.is_session(event.to) and not _is_about_landing(event)
-                ):
-                    report = news(event, Reader(agent_names.person()))
-                case _:
-                    continue
+        for event in filter(_is_for_user, events):
+            report = news(event, Reader(agent_names.person()))
             if not report:
                 continue
             key = report.agent, report.text
@@ -106,6 +93,22 @@ class Notifications:
         trim(self._handled, _MAX_REMEMBERED)
         if recent := [item for item in new if item.at > self._started - _BEFORE_START_S]:
             await in_own_thread(_show_items, recent)
+
+
+def _is_for_user(event: Event) -> bool:
+    """Return true if ``event`` is a refusal that is news to the user, or a message to the user."""
+    match event:
+        # The user was asked about this call and did not approve it, so they know already.
+        case GuardDenied(action=constants.DECLINED_ACTION):
+            return False
+        # `is_session` is true for the generated name of an agent, such as claude-1. A message to any other name counts
+        # as one to the user.
+        case ClaimDenied() | GuardDenied():
+            return agent_names.is_session(event.agent)
+        case MessageSent() if event.to:
+            return not agent_names.is_session(event.to) and not _is_about_landing(event)
+        case _:
+            return False
 
 
 def _is_about_landing(message: MessageSent) -> bool:

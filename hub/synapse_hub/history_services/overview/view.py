@@ -55,16 +55,10 @@ class Overview:
 
     def __init__(self, services: Services) -> None:
         self._services = services
-        self._unfinished = services.unfinished
-        self._waiters = services.waiters
-        self._outlines = services.outlines
         self._hub = services.hub
-        self._leases = services.leases
         self._checkouts = services.checkouts
-        self._changes = services.changes
-        self._journal_path = services.journal_path
         self._day = DayTimeline(agent_names.person(os.environ))
-        self.attention = Attention(services.hub, services.checkouts, services.waiters, services.actors)
+        self.attention = Attention(services)
         self._spelling = ViewSpelling()
         self._lock = asyncio.Lock()
         self._pause_until = 0.0
@@ -104,7 +98,7 @@ class Overview:
         entries = [state.worktrees[worktree] for worktree in worktrees if worktree in state.worktrees]
         present = {entry.worktree: agents_in(self._services, entry.worktree) for entry in entries}
         details = await in_own_thread(read_now, os.environ, self._services.actors(), entries)
-        running = await in_own_thread(spelled_waits, self._waiters.current(), details.locations)
+        running = await in_own_thread(spelled_waits, self._services.waiters.current(), details.locations)
         items = await self.attention.items_now(details, running, asker)
         places = Places(self._hub, (), self._checkouts, self._day, details, items, running)
         return OverviewData(needs_you=self._with_worktree_ids(items), worktrees=places.without_claims(present))
@@ -145,14 +139,14 @@ class Overview:
         projects = {(entry.repository, entry.namespace) for entry in self._hub.state.worktrees.values()}
         unfinished = []
         for repository, namespace in sorted(projects):
-            if tasks := self._unfinished.cached(namespace):
+            if tasks := self._services.unfinished.cached(namespace):
                 unfinished.append(Unfinished(repository, texts.unfinished(tasks)))
         return unfinished
 
     def _machines(self) -> list[RemoteMachine]:
         machines: list[Machine] = []
         for namespace in {entry.namespace for entry in self._hub.state.worktrees.values()}:
-            machines += self._outlines.machines(namespace)
+            machines += self._services.outlines.machines(namespace)
         return team_work.summarise(machines, self._checkouts.predicted, SHOWN_PATHS)
 
     def _spans(self, since: float, ahead: int) -> list[ClaimPeriod]:
@@ -183,7 +177,7 @@ class Overview:
     async def stream(self) -> AsyncIterator[bytes]:
         """Yield the overview as a Server-Sent Event, and yield it again whenever it has changed."""
         last_sent, silent_since = b"", 0.0
-        async for _ in self._changes.subscribe(_POLL_S):
+        async for _ in self._services.changes.subscribe(_POLL_S):
             # The event loop can end a sleep a little early, so check the time again.
             while (remaining := self._pause_until - time.monotonic()) > 0:
                 await asyncio.sleep(remaining)
@@ -214,7 +208,7 @@ class Overview:
         """Bring the day's timeline up to date with the hub's journal of events."""
         upto = self._hub.state.seq
         if upto != self._day.seq:
-            await asyncio.to_thread(self._day.catch_up, self._journal_path, upto)
+            await asyncio.to_thread(self._day.catch_up, self._services.journal_path, upto)
 
     async def location(self, worktree: str) -> Location | None:
         """Return the location of a worktree, or None if the worktree is not in the overview."""
@@ -262,10 +256,10 @@ class Overview:
         return self._reader.read(entries, at_once=at_once), time.thread_time() - began
 
     def _places(self, details: Details, items: Sequence[Item]) -> Places:
-        blocked = waits.current(self._hub, self._leases, self._checkouts, self._day, self._waiters)
+        blocked = waits.current(self._services, self._day)
         return Places(self._hub, self._granted_elsewhere(), self._checkouts, self._day, details, items, blocked)
 
     def _granted_elsewhere(self) -> Iterator[Claim]:
         """Yield the claims that other hubs have granted: all of this machine's, and the colleagues' explicit ones."""
-        yield from (claim for _, claim in self._leases.own(self._hub.now()))
+        yield from (claim for _, claim in self._services.leases.own(self._hub.now()))
         yield from (claim for claim in colleagues_claims.reported(self._services) if claim.kind is ClaimKind.EXPLICIT)

@@ -9,31 +9,27 @@ import time
 from synapse_git.protocol.worktrees import RunningWait
 from synapse_hub.history_services.overview.day import DayTimeline, Wait
 from synapse_hub.history_services.overview.places import clock_ahead
-from synapse_hub.peers.lease_cache import LeaseCache
 from synapse_hub.service.checkout_memory import CheckoutMemory
-from synapse_hub.service.waiters import Waiters
-from synapse_hub.writer import Hub
+from synapse_hub.service.services import Services
+from synapse_hub.service.worktrees import is_held_by
 
 _AFTER_REFUSAL_S = 600.0
 
 
-def current(
-    hub: Hub, leases: LeaseCache, checkouts: CheckoutMemory, day: DayTimeline, waiters: Waiters
-) -> list[RunningWait]:
+def current(services: Services, day: DayTimeline) -> list[RunningWait]:
     """List the running waits and the recent refusals. Remove from ``day`` the refusals that no longer count."""
-    now = hub.now()
+    now, waiters = services.hub.now(), services.waiters
     blocked = waiters.current()
     waiting_agents = {wait.agent for wait in blocked}
     for (agent, task), refusal in list(day.waits.items()):
-        claim = hub.state.live(task, now) or leases.get(task, now)
-        is_held = claim is not None and claim.owner == refusal.owner
+        is_held = is_held_by(services, task, refusal.owner, now)
         # If the agent started to wait after the refusal, the wait replaces the refusal. Otherwise the old refusal would
         # show up again when the waiting process is killed.
         is_replaced = agent in waiting_agents or waiters.may_have_waited_since(agent, refusal.at)
-        if not is_held or is_replaced or _has_moved_on(agent, refusal, checkouts, now):
+        if not is_held or is_replaced or _has_moved_on(agent, refusal, services.checkouts, now):
             del day.waits[agent, task]
             continue
-        since = int(refusal.at + clock_ahead(hub))
+        since = int(refusal.at + clock_ahead(services.hub))
         blocked.append(
             RunningWait(agent=agent, holder=refusal.owner, paths=refusal.paths, since=since, worktree=refusal.worktree)
         )
