@@ -310,6 +310,7 @@ class LossReports:
             if os.path.realpath(repo_paths.from_wire(worktree.root)) == loss.root
         )
         known_worktree = next(matching, None)
+        way_back = "" if restored else loss_advice.way_back(history.store, history.common_dir, loss)
         event = WorkLost(
             at=0.0,
             agent=loss.writer.name if loss.writer.agents else "",
@@ -320,9 +321,7 @@ class LossReports:
             paths_total=len(loss.paths),
             owners=loss.victims,
             reason_text=texts.safe(loss.reason),
-            fix=""
-            if restored
-            else texts.safe(loss_advice.way_back(history.store, history.common_dir, loss), most=None),
+            fix=texts.safe(way_back, most=None),
             entry=loss.entries[0].id,
             approved=approved,
         )
