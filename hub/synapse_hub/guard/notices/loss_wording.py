@@ -5,6 +5,7 @@ The text is produced when the notice is delivered, and names only the files whos
 are for their owner.
 """
 
+from functools import partial
 from typing import assert_never
 
 from synapse_git.base import repo_paths, texts
@@ -66,6 +67,7 @@ def _remaining_loss(store: Store, notice: LinesLost) -> Loss:
 
 def _text(store: Store, notice: LinesLost, loss: Loss) -> str:
     who = " or ".join(loss.writer.agents) or "The user"
+    way_back = partial(loss_advice.way_back, store, notice.common_dir, loss, on_one_line=False)
     match notice.view:
         case "stashed":
             return f"{who} has put your uncommitted work in {loss.files()} into the stash. Wait until it is back."
@@ -85,11 +87,11 @@ def _text(store: Store, notice: LinesLost, loss: Loss) -> str:
         case "taken" if loss.may_be_a_save and not notice.restored:
             return (
                 f"Your uncommitted work in {loss.files()} went during a call of {who} ({loss.reason}). "
-                f"The user may have removed it, so ask first. {_way_back(store, notice.common_dir, loss)}"
+                f"The user may have removed it, so ask first. {way_back()}"
             )
         case "taken":
             how = f" ({loss.reason})" if loss.reason else ""
-            way = _PUT_BACK if notice.restored else _way_back(store, notice.common_dir, loss)
+            way = _PUT_BACK if notice.restored else way_back()
             return f"{who} has taken away your uncommitted work in {loss.files()}{how}. {way}"
         case "caused":
             whose = " and ".join(name or "the user" for name in notice.owners)
@@ -101,11 +103,11 @@ def _text(store: Store, notice: LinesLost, loss: Loss) -> str:
             if loss.may_be_a_save or (loss.writer.is_doubtful and not any(notice.owners)):
                 return (
                     f"Uncommitted work of {whose} went from {loss.files()} during this call. The user may have "
-                    f"removed it, so ask first, unless the call did. {_way_back(store, notice.common_dir, loss)}"
+                    f"removed it, so ask first, unless the call did. {way_back()}"
                 )
             # `kept` has the saved copies from which files can be restored.
             remedy = "recover it" if loss.kept else "tell the user"
-            return f"{what} Unless you were asked to discard it, {remedy}. {_way_back(store, notice.common_dir, loss)}"
+            return f"{what} Unless you were asked to discard it, {remedy}. {way_back()}"
         case _:
             assert_never(notice.view)
 
@@ -125,7 +127,3 @@ def _corrections(store: Store, loss: Loss) -> str:
     if rest := loss.entries[_MAX_NAMED_FILES:]:
         parts.append(f"changed your work in {texts.count(len(rest), 'more file')}")
     return ", and ".join(parts)
-
-
-def _way_back(store: Store, common_dir: str, loss: Loss) -> str:
-    return loss_advice.way_back(store, common_dir, loss, on_one_line=False)
