@@ -27,7 +27,7 @@ async def activities(services: Services, _: Request) -> Response:
     by_name = await asyncio.to_thread(services.actors().activities)
     document = {
         "activities": {name: activity.value for name, activity in by_name.items()},
-        "woken": [name for name in by_name if services.is_woken(name)],
+        "woken": [name for name in by_name if services.guard_parts().is_woken(name)],
         "waits": [edge._asdict() for edge in services.waiters.team_graph().edges],
     }
     return responses.document(document, services.hub.state.seq, services.hub.now())
