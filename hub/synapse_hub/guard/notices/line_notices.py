@@ -136,12 +136,9 @@ class LineNotices:
             built_on_key = f"{agent} built on {path}"
             # If the lines were intact before this call, any earlier rewrite has been taken back, as by an undo. Forget
             # that it was reported, so that this rewrite is reported too.
-            first_rewrite = next(
-                (entry for entry in entries if _were_intact_before(recorder, entry, owners_lines)), None
-            )
-            if first_rewrite and self._notices.remember_if_new(
-                owner, f"{agent} began to rewrite {path} at {first_rewrite.at}"
-            ):
+            first_rewrites = (entry for entry in entries if _were_intact_before(recorder, entry, owners_lines))
+            rewrite = next(first_rewrites, None)
+            if rewrite and self._notices.remember_if_new(owner, f"{agent} began to rewrite {path} at {rewrite.at}"):
                 self._notices.forget_key(owner, built_on_key, *keys)
             if all(self._notices.has_told(owner, key) for key in keys):
                 continue

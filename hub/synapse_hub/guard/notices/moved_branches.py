@@ -223,9 +223,8 @@ class MovedBranches:
             gone = dropped_commits.with_lost_content(here.root, commits, move.target, remains)
             lost = {commit: victims[commit.id] for commit in gone if commit.id in victims}
             if lost:
-                loss = _loss(
-                    ctx.agent, here, move, lost, approved=is_deliberate and self._was_drop_approved(before, lost)
-                )
+                is_approved = is_deliberate and self._was_drop_approved(before, lost)
+                loss = _loss(ctx.agent, here, move, lost, approved=is_approved)
                 commit_loss_reports.report(self._hub, self._sessions, self._histories, here, loss, since=before.began)
                 return
 
