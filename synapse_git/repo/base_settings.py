@@ -32,12 +32,15 @@ def read(here: Checkout) -> TrackedFile:
 def _base_ref(git_dir: str, branch: str, _stamps: object) -> str:
     """Return the full name of the base's ref, or '' if there is none. ``branch`` is '' for a detached HEAD.
 
-    The remote-tracking ref is preferred. The local main may be outdated, and would keep a rule that the team has
-    dropped. If a main without a remote is checked out, it has no base, so its user can change the rules directly.
+    ``_stamps`` is only a part of the cache's key. It changes when one of the `_DECIDING_FILES` is written.
     """
-    known = bases.read(refs.common_dir(git_dir))
-    if known.mainlines.main is None:
+    repository_bases = bases.read(refs.common_dir(git_dir))
+    if repository_bases.mainlines.main is None:
         return ""
     own_ref = LOCAL + branch if branch else ""
-    base = known.of(own_ref, refs.head(git_dir)).line.published.name
-    return "" if base == own_ref else base
+    base_branch = repository_bases.of(own_ref, refs.head(git_dir)).line
+    # `published` is the remote-tracking ref if there is one. The local main may be outdated, and would keep a rule
+    # that the team has dropped.
+    base_ref = base_branch.published.name
+    # If a main without a remote is checked out, it has no base, so its user can change the rules directly.
+    return "" if base_ref == own_ref else base_ref

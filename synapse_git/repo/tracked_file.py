@@ -74,38 +74,61 @@ def _unreadable(path: str, error: Exception) -> TrackedFile:
 
 def _interpret(document: Mapping[str, object], path: str) -> TrackedFile:
     """Sort the entries of the parsed TOML into valid values, mistakes, remarks and unknown keys."""
-    known = {_normalized(key): setting for setting, key in _KEYS.items()}
-    values, mistakes, remarks, unknown = {}, [], [], []
-    team = ""
-    for table, entries in document.items():
+    reader = _Reader(path)
+    for name, content in document.items():
+        reader.read_top_level(name, content)
+    errors = [f"{path}: {mistake}. Fix the file" for mistake in reader.mistakes]
+    unknown_keys = _unknown_keys_warning(path, reader.unknown_keys)
+    return TrackedFile(reader.values, errors, reader.remarks, unknown_keys, reader.team)
+
+
+class _Reader:
+    """Collects the parts of a `TrackedFile`. ``path`` is the file's name in messages."""
+
+    def __init__(self, path: str) -> None:
+        self._path = path
+        self._settings_by_key = {_normalized(key): setting for setting, key in _KEYS.items()}
+        self.values: dict[Setting, str] = {}
+        self.mistakes: list[str] = []
+        self.remarks: list[str] = []
+        self.unknown_keys: list[str] = []
+        self.team = ""
+
+    def read_top_level(self, table: str, entries: object) -> None:
+        """Read one top-level entry of the file. Usually that is a table, and ``entries`` is a dict."""
         if table.lower() == "team" and isinstance(entries, dict) and not _is_wrong_table(table, entries):
-            team = _team_name(entries)
-            unknown += [f"{table}.{name}" for name in entries if _normalized(name) != "namespace"]
-            if not team:
-                remarks.append(f'{path}: [team] names no team. It needs a line such as: namespace = "acme/api"')
+            self._read_team(table, entries)
         elif table.lower() == "prepare":
-            remarks.append(
-                f"{path}: [prepare] is ignored, since no command is taken from a tracked file. "
+            self.remarks.append(
+                f"{self._path}: [prepare] is ignored, since no command is taken from a tracked file. "
                 "Remove it, and set: git config synapse.prepare.run COMMAND"
             )
         elif table.lower() in _TABLES and isinstance(entries, dict):
             for name, given in entries.items():
-                key = f"{table}.{name}"
-                setting = known.get(_normalized(key))
-                if setting and (value := _value(setting, given)) is not None:
-                    values[setting] = value
-                elif setting:
-                    mistakes.append(_invalid_value(setting, key, given))
-                elif intended_key := _meant_key(table, name, given):
-                    mistakes.append(f"{texts.safe(key)} is not a known policy. Use {intended_key}")
-                else:
-                    unknown.append(key)
+                self._read_setting(table, name, given)
         elif _is_wrong_table(table, entries):
-            mistakes.append(f"{texts.safe(table)} is not a known table. Use [guard], [watch], [land]")
+            self.mistakes.append(f"{texts.safe(table)} is not a known table. Use [guard], [watch], [land]")
         else:
-            unknown.append(table)
-    errors = [f"{path}: {mistake}. Fix the file" for mistake in mistakes]
-    return TrackedFile(values, errors, remarks, _unknown_keys_warning(path, unknown), team)
+            self.unknown_keys.append(table)
+
+    def _read_team(self, table: str, entries: Mapping[str, object]) -> None:
+        self.team = _team_name(entries)
+        self.unknown_keys += [f"{table}.{name}" for name in entries if _normalized(name) != "namespace"]
+        if not self.team:
+            self.remarks.append(f'{self._path}: [team] names no team. It needs a line such as: namespace = "acme/api"')
+
+    def _read_setting(self, table: str, name: str, given: object) -> None:
+        key = f"{table}.{name}"
+        if setting := self._settings_by_key.get(_normalized(key)):
+            value = _value(setting, given)
+            if value is None:
+                self.mistakes.append(_invalid_value(setting, key, given))
+            else:
+                self.values[setting] = value
+        elif intended_key := _meant_key(table, name, given):
+            self.mistakes.append(f"{texts.safe(key)} is not a known policy. Use {intended_key}")
+        else:
+            self.unknown_keys.append(key)
 
 
 def _team_name(entries: Mapping[str, object]) -> str:
@@ -141,14 +164,18 @@ def _invalid_value(setting: Setting, key: str, given: object) -> str:
 
 def _meant_key(table: str, name: str, given: object) -> str:
     """Return the known key that an entry misspells or puts in the wrong table, or '' if there is none."""
-    candidates = {}
+    keys_of_this_table = {}
     for setting, key in _KEYS.items():
         known_table, _, known_name = key.partition(".")
         if known_table == table.lower():
-            candidates[_normalized(known_name)] = key
-        elif _normalized(name) in (_normalized(known_name), _normalized(key)) and _value(setting, given) is not None:
+            keys_of_this_table[_normalized(known_name)] = key
+            continue
+        # The setting belongs in another table. The entry may have its name, with or without that table's name.
+        has_its_name = _normalized(name) in (_normalized(known_name), _normalized(key))
+        if has_its_name and _value(setting, given) is not None:
             return key
-    return candidates.get(_closest(name, candidates), "")
+    similar_name = _closest(name, keys_of_this_table)
+    return keys_of_this_table.get(similar_name, "")
 
 
 def _is_wrong_table(name: str, entries: object) -> bool:
@@ -165,7 +192,8 @@ def _is_wrong_table(name: str, entries: object) -> bool:
 
 def _closest(name: str, known: Iterable[str]) -> str:
     """Return the entry of ``known`` that ``name`` probably misspells, or '' if none is similar enough."""
-    return "".join(difflib.get_close_matches(_normalized(name), known, n=1, cutoff=_NEAR_MISS))
+    matches = difflib.get_close_matches(_normalized(name), known, n=1, cutoff=_NEAR_MISS)
+    return matches[0] if matches else ""
 
 
 def _normalized(key: str) -> str:
@@ -175,12 +203,14 @@ def _normalized(key: str) -> str:
 def _unknown_keys_warning(path: str, unknown: Sequence[str]) -> str:
     if not unknown:
         return ""
-    if any(_normalized(key.rpartition(".")[2]) in ("namespace", "namespaces") for key in unknown):
+    last_parts = {_normalized(key.rpartition(".")[2]) for key in unknown}
+    if "namespace" in last_parts or "namespaces" in last_parts:
         names = texts.few([texts.safe(key) for key in unknown])
         return (
             f"{path}: the guard ignores {names}. This file cannot set up a team. "
             "To start one: synapse-git team init NAMESPACE    To join one: synapse-git team join URL"
         )
+    # A key is misplaced if it names a setting that only Git's configuration can have.
     misplaced, git_keys, unrecognised = [], [], []
     for key in unknown:
         if setting := settings.ALL.get(f"synapse.{_normalized(key)}"):

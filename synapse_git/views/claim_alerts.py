@@ -64,14 +64,18 @@ def read(env: Mapping[str, str]) -> list[Alert]:
 
 def items(alerts: Iterable[Alert], repository: str) -> list[Item]:
     """Return the ``alerts`` of a repository as items. The files of a checkout that have one problem share an item."""
-    groups, real_path = defaultdict[str, list[Alert]](list), os.path.realpath(repository)
+    real_path = os.path.realpath(repository)
+    groups = defaultdict[str, list[Alert]](list)
     for alert in alerts:
         if alert.repository == real_path:
-            groups[marks.key("alert", alert.root, alert.problem, alert.advice)].append(alert)
+            item_key = marks.key("alert", alert.root, alert.problem, alert.advice)
+            groups[item_key].append(alert)
     return [_item(key, group, repository) for key, group in groups.items()]
 
 
 def _item(key: str, alerts: Sequence[Alert], repository: str) -> Item:
     newest = max(alerts, key=lambda alert: alert.at)
-    text = f"changed here, but {newest.problem}: {path_lists.few(sorted(alert.path for alert in alerts))}"
+    paths = sorted(alert.path for alert in alerts)
+    text = f"changed here, but {newest.problem}: {path_lists.few(paths)}"
+    # `marks` is what gets stored when the user marks the item as seen.
     return Item(Kind.CLAIM, key, newest.at, repository, newest.root, text, newest.advice, marks={key: newest.at})

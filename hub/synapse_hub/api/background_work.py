@@ -17,6 +17,7 @@ from synapse_hub.history_services.watching import watch_used_worktrees
 from synapse_hub.peers.peer_client import PING_ROUTE
 from synapse_hub.service.services import Services
 from synapse_hub.watch.histories import Histories
+from synapse_hub.watch.watched_checkout import WatchedCheckout
 
 _POLL_S = 0.005
 
@@ -64,23 +65,29 @@ class BackgroundWork:
     async def _catch_up_with(self, peer: str) -> None:
         """Wait until this hub has handled the feed of ``peer`` up to the peer's latest event, if the peer answers."""
         feeds = self._services.peer_feeds
-        if feeds.get(peer):
-            # Every answer has the number of the peer's latest event as `seq`. A reply with a `reason` is a refusal.
-            reply = await self._services.forwarder.ask(peer, PING_ROUTE, b"{}")
-            if not isinstance(reply, Refusal) and not reply.reason:
-                await _until(lambda: feeds.has_handled(peer, reply.document["seq"]))
+        if not feeds.get(peer):
+            return
+        reply = await self._services.forwarder.ask(peer, PING_ROUTE, b"{}")
+        # A `Refusal` means that the peer has not answered. A reply with a `reason` is the peer's own refusal.
+        if isinstance(reply, Refusal) or reply.reason:
+            return
+        # Every answer has the number of the peer's latest event as `seq`.
+        await _until(lambda: feeds.has_handled(peer, reply.document["seq"]))
 
     async def _publish_changes(self) -> None:
         """Wait until each watched checkout has recorded and published the changes made up to now."""
         now = time.time()
-        # `checkouts` takes a lock that may be held while a disk is read.
-        checkouts = await asyncio.to_thread(lambda: [*history.checkouts() for history in self._histories.running()])
+        checkouts = await asyncio.to_thread(self._watched_checkouts)
         for checkout in checkouts:
             checkout.wake()
         await _until(lambda: all(checkout.is_done_until(now) for checkout in checkouts))
 
+    def _watched_checkouts(self) -> list[WatchedCheckout]:
+        """List the checkouts of all watched repositories. This may block, on a lock that is held during disk reads."""
+        return [*history.checkouts() for history in self._histories.running()]
+
     async def _finish_jobs(self) -> None:
-        """Wait for the jobs that `threads` counts, then for the commands that they have queued, then for new jobs."""
+        """Wait for the background jobs, then for their writes to the journal, then for the jobs that those start."""
         await _until(threads.is_idle)
         # This command adds no event. It only waits for its turn behind the commands that are already queued.
         await self._services.transact(ProbeJournal())

@@ -23,10 +23,11 @@ class MergedVersion(msgspec.Struct, frozen=True, gc=False):
     """A file as the long-lived branch ``base``, such as main, had it after a merge.
 
     Attributes:
-        path: spelled as in Git, and relative to the outermost superproject.
+        namespace: the name of the project.
+        path: in its real case, and relative to the outermost superproject.
         commit: the last commit of ``base`` that has changed the file.
         oid: the file's object id, or '' if the commit has deleted it.
-        at: when the version was recorded, by the lease clock.
+        at: when the version was recorded, in seconds by the hub's clock for leases.
     """
 
     namespace: str
@@ -42,7 +43,7 @@ MergedVersions = ExpiringMap[tuple[str, str, str], MergedVersion]
 
 
 def added(known: MergedVersions, versions: Iterable[MergedVersion]) -> MergedVersions:
-    """Return ``known`` with ``versions`` in place of earlier ones of their files. The oldest entries make room."""
+    """Return ``known`` with ``versions`` in place of earlier ones of their files. If it is full, drop the oldest."""
     for version in versions:
         key = version.namespace, version.base, show(from_wire(version.path))
         known = known.put(key, version.at, version, keep_s=KEPT_S, capacity=MAX_FILES)
@@ -51,5 +52,10 @@ def added(known: MergedVersions, versions: Iterable[MergedVersion]) -> MergedVer
 
 def find(known: MergedVersions, namespace: str, base: str, paths: Iterable[str], now: float) -> list[MergedVersion]:
     """Return the versions that are known of ``paths``, unless they have expired."""
-    entries = filter(None, (known.get((namespace, base, show(path))) for path in paths))
-    return [version for at, version in entries if near(at, now, KEPT_S)]
+    versions = []
+    for path in paths:
+        if entry := known.get((namespace, base, show(path))):
+            recorded_at, version = entry
+            if near(recorded_at, now, KEPT_S):
+                versions.append(version)
+    return versions

@@ -1,9 +1,9 @@
 """Add to `synapse-git log` what happens in a team, and has no event of its own in this hub's journal.
 
-One hub, the "owner", decides on all of a team's claims, so only its journal has their events. A member therefore logs
-the owner's answers to its own requests. The owner logs who joins and leaves.
+One hub, the "owner", decides on all of a team's claims, so only its journal has their events. Each other hub, a
+"member", therefore logs the owner's answers to its own requests. The owner logs who joins and leaves.
 
-No function waits for the journal, so that a member's claim still waits only for the owner's disk.
+The functions only queue their entry. A member's claim would be slower if it waited for a second write to disk.
 """
 
 from collections.abc import Mapping
@@ -28,24 +28,34 @@ def member_changed(hub: Hub, namespace: str, member: str, change: str) -> None:
 
 def command_answered(hub: Hub, command: TaskCommand, answer: Document) -> None:
     """Log the owner's answer to a command, if it grants, refuses, releases or hands over a claim."""
-    entry = _claim_refused(command, answer) if answer.get("reason") else _claim_changed(command, answer)
+    is_refusal = bool(answer.get("reason"))
+    entry = _entry_for_refusal(command, answer) if is_refusal else _entry_for_success(command, answer)
     # A "replayed" answer only repeats the answer to an earlier copy of the request.
     if entry and not answer.get("replayed"):
         _add(hub, command.namespace, entry)
 
 
-def _claim_refused(command: TaskCommand, answer: Document) -> Document | None:
-    # A client that sets `on_refusal` is waiting, and asks again and again.
-    if not isinstance(command, TakeClaim) or command.on_refusal or not answer.get("conflicts"):
+def _entry_for_refusal(command: TaskCommand, answer: Document) -> Document | None:
+    """Return the entry for a claim that was refused because others hold its paths, and None for any other refusal."""
+    if not isinstance(command, TakeClaim) or not answer.get("conflicts"):
         return None
-    entry = {"kind": "claim_denial", "agent": command.agent, "task_id": command.task_id, "reason": answer["reason"]}
-    scope = {"paths": paths_to_wire(command.paths or ()), "worktree": command.worktree or ""}
-    return {**entry, **scope, "holders": _holders(answer)}
+    # A client that sets `on_refusal` is waiting for the paths. It asks again and again, which would flood the log.
+    if command.on_refusal:
+        return None
+    return {
+        "kind": "claim_denial",
+        "agent": command.agent,
+        "task_id": command.task_id,
+        "reason": answer["reason"],
+        "paths": paths_to_wire(command.paths or ()),
+        "worktree": command.worktree or "",
+        "holders": _holders(answer),
+    }
 
 
-def _claim_changed(command: TaskCommand, answer: Document) -> Document | None:
+def _entry_for_success(command: TaskCommand, answer: Document) -> Document | None:
     claim = {field: answer[field] for field in _CLAIM_FIELDS if field in answer}
-    # The answer lists the paths that have left the claim, if the rest of the claim stays.
+    # If only a part of the claim was released, `freed` has the paths of that part.
     freed = answer.get("freed")
     release = {**claim, "kind": "claim_released", "by": command.agent, "paths": freed or claim.get("paths")}
     match command:
@@ -62,7 +72,9 @@ def _claim_changed(command: TaskCommand, answer: Document) -> Document | None:
 
 def change_refused(hub: Hub, question: Query, verdict: Document, *, warned: bool) -> None:
     """Log an edit, commit or push that the team's claims have refused. With ``warned``, the push has gone on."""
-    paths = [*conflict["changed"] for conflict in verdict["conflicts"]] or verdict["unclaimed"]
+    held_by_others = [*conflict["changed"] for conflict in verdict["conflicts"]]
+    # Without a conflict, the change was refused because its author had to claim the files first.
+    paths = held_by_others or verdict["unclaimed"]
     entry = {"kind": "guard_denial", "agent": question.agent, "action": question.action, "warned": warned}
     _add(hub, question.namespace, {**entry, "paths": paths, "holders": _holders(verdict)})
 
@@ -72,4 +84,5 @@ def _holders(refusal: Document) -> list[Document]:
 
 
 def _add(hub: Hub, namespace: str, entry: Document) -> None:
+    # The hub fills in the time.
     hub.submit(RecordEvent(LogEntry(at=0.0, namespace=namespace, entry=dict(entry))))

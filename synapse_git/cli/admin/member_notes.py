@@ -17,21 +17,28 @@ from synapse_git.cli.common.context import Context
 from synapse_git.repo import git, git_config, lfs, settings
 from synapse_git.repo.checkout import Checkout
 
-_LOCKABLE = ":(top,attr:lockable)"
+_LOCKABLE_PATHSPEC = ":(top,attr:lockable)"
 _READ_ONLY_KEY = "lfs.setlockablereadonly"
 
 
 def find(context: Context, teams: list[str]) -> Iterator[Diagnosis]:
-    """Yield the remarks about this machine, and about the current clone if it belongs to one of the ``teams``."""
-    # With SYNAPSE_HUB set, somebody else starts the hub.
-    if teams and not hub_process.configured(context.env) and not hub.installed_service(context.hub):
+    """Yield the remarks about this machine, and about the current clone if it belongs to one of the ``teams``.
+
+    Each team is given by its namespace, which is the name of its project.
+    """
+    if teams and not _is_hub_started_for_user(context):
         what = "the hub will not start at login, so a save claims nothing until a command or a commit has started it"
-        yield Diagnosis(None, what, "synapse-git hub install-service")
+        yield Diagnosis(ok=None, what=what, fix="synapse-git hub install-service")
     here = context.checkout_if_any
     with suppress(CheckoutError):  # both commands report remotes that belong to several teams
         if here and here.namespace() in teams and _has_read_only_lockables(here):
-            fix = f"git config {_READ_ONLY_KEY} false && git ls-files -z '{_LOCKABLE}' | xargs -0 chmod u+w"
-            yield Diagnosis(None, "Git LFS makes lockable files read-only, so you cannot save them", fix)
+            fix = f"git config {_READ_ONLY_KEY} false && git ls-files -z '{_LOCKABLE_PATHSPEC}' | xargs -0 chmod u+w"
+            yield Diagnosis(ok=None, what="Git LFS makes lockable files read-only, so you cannot save them", fix=fix)
+
+
+def _is_hub_started_for_user(context: Context) -> bool:
+    """Return true if somebody else runs the hub, as when SYNAPSE_HUB is set, or a service starts it at login."""
+    return bool(hub_process.configured(context.env) or hub.installed_service(context.hub))
 
 
 def _has_read_only_lockables(here: Checkout) -> bool:
@@ -39,10 +46,11 @@ def _has_read_only_lockables(here: Checkout) -> bool:
     # A team that has turned our claims on these files off may rely on the locks of Git LFS.
     if not lfs.is_used(here.common_dir) or not settings.LOCKABLE.is_on(here.settings):
         return False
-    listed = git.run(["-C", here.root, "ls-files", "-z", _LOCKABLE], git.scrubbed(os.environ))
+    listed = git.run(["-C", here.root, "ls-files", "-z", _LOCKABLE_PATHSPEC], git.scrubbed(os.environ))
     paths = os.fsdecode(listed).split("\0")[:-1]
     configured = git_config.cached(here.git_dir).last(_READ_ONLY_KEY)
-    if configured is None or settings.boolean(configured.value):
+    lfs_sets_read_only = configured is None or settings.boolean(configured.value)
+    if lfs_sets_read_only:
         return bool(paths)
     # Turning the setting off leaves the files as they are.
     statuses = (files.stat_or_none(f"{here.root}/{path}") for path in paths)

@@ -1,6 +1,7 @@
-"""Find the checkouts that the hub watches even if nobody seems to work there, since any save may be urgent.
+"""Find the checkouts in which the hub watches for saved files even if nobody seems to work there.
 
-Either their attributes name ``lockable``, or a colleague's explicit claim counts in them.
+In two cases the hub must see the user's very first save. If the repository has files with Git's attribute ``lockable``,
+the save claims the file. If a colleague has claimed files of the project, the user may need a warning.
 """
 
 import os
@@ -14,33 +15,55 @@ from synapse_git.repo import checkout, lockable_files, settings, unused_worktree
 from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.service.services import Services
-from synapse_hub.service.team.colleagues_claims import reported
+from synapse_hub.service.team import colleagues_claims
 from synapse_hub.service.worktrees import GUARD
 
 
 class LockableCheckouts:
+    """Keeps `CheckoutMemory.always_watched`, the ids of those checkouts, up to date."""
+
     def __init__(self, services: Services, checkouts: Checkouts) -> None:
         self._services = services
         self._checkouts = checkouts
         self._polling = threading.Lock()
 
     def poll(self) -> None:
-        """Update `CheckoutMemory.always_watched`. Call this in a new thread each time, since a disk may hang."""
+        """Find the checkouts anew. Call this in a new thread each time, since a disk may hang."""
         if self._polling.locked():
             return
         with self._polling:
-            guarded = [entry for entry in self._services.hub.state.worktrees.values() if GUARD in entry.layers]
-            # A worktree is registered only once somebody has worked there. But the hub watches all worktrees of a
-            # repository together, apart from the dormant ones, so any registered worktree will do.
-            repositories = set(filter(self._has_lockable, {entry.repository for entry in guarded}))
-            # A claim with a `worktree` is on a name, and covers no file.
-            on_files = [claim for claim in reported(self._services) if not claim.worktree]
-            claimed = {claim.namespace for claim in on_files if claim.kind is ClaimKind.EXPLICIT}
-            entries = [entry for entry in guarded if entry.repository in repositories or entry.namespace in claimed]
-            self._services.checkouts.always_watched = {entry.worktree for entry in entries if not _is_unused(entry)}
+            self._services.checkouts.always_watched = self._worktree_ids_to_watch()
 
-    def _has_lockable(self, common_dir: str) -> bool:
-        for git_dir in checkout.all_git_dirs(common_dir) if os.path.isdir(common_dir) else ():
+    def _worktree_ids_to_watch(self) -> set[str]:
+        # A worktree is registered with the hub only once somebody has worked there. That is enough: to watch one
+        # worktree, the hub watches all of its repository, apart from those that are long unused.
+        registered = self._services.hub.state.worktrees.values()
+        with_our_hooks = [entry for entry in registered if GUARD in entry.layers]
+        common_dirs = {entry.repository for entry in with_our_hooks}
+        with_lockable_files = set(filter(self._has_lockable_files, common_dirs))
+        claimed_projects = self._projects_with_colleagues_claims()
+        worktree_ids = set()
+        for entry in with_our_hooks:
+            saves_matter = entry.repository in with_lockable_files or entry.namespace in claimed_projects
+            if saves_matter and not _is_long_unused(entry):
+                worktree_ids.add(entry.worktree)
+        return worktree_ids
+
+    def _projects_with_colleagues_claims(self) -> set[str]:
+        """Return the names of the projects in which somebody on another machine has an explicit claim on files."""
+        projects = set()
+        for claim in colleagues_claims.reported(self._services):
+            # Among these claims, only those on a name, such as an issue or a port, have a `worktree`.
+            is_on_files = not claim.worktree
+            if is_on_files and claim.kind is ClaimKind.EXPLICIT:
+                projects.add(claim.namespace)
+        return projects
+
+    def _has_lockable_files(self, common_dir: str) -> bool:
+        """Return true if a worktree that is in use has the attribute, unless the user has turned the feature off."""
+        if not os.path.isdir(common_dir):
+            return False
+        for git_dir in checkout.all_git_dirs(common_dir):
             with suppress(SynapseError, OSError):  # the worktree may be gone, or half made
                 root = checkout.work_tree(git_dir, os.environ)
                 if not unused_worktrees.is_unused(git_dir) and lockable_files.is_used(root, git_dir):
@@ -48,5 +71,6 @@ class LockableCheckouts:
         return False
 
 
-def _is_unused(entry: WorktreeRegistered) -> bool:
-    return unused_worktrees.is_unused(checkout.at(os_paths.from_wire(entry.root)))
+def _is_long_unused(entry: WorktreeRegistered) -> bool:
+    git_dir = checkout.at(os_paths.from_wire(entry.root))
+    return unused_worktrees.is_unused(git_dir)

@@ -1,7 +1,11 @@
 """Claim changed lockable files for this machine's user. Start at `LockableClaims.take`.
 
-Such a "lockable claim" is an ordinary shared claim that lasts until the merge, and `merge_watch` ends it. Each checkout
-and branch has its own. The "owner" is the hub that grants a team's claims. Paths are spelled as in claims.
+Git cannot merge two changes of a picture, so a project gives such files Git's attribute ``lockable``. A change of one
+takes a "lockable claim". That is an ordinary claim for the whole project, which `merge_watch` ends once the change is
+merged. Each checkout and branch has its own. A file that cannot be claimed at once stays on a `Waitlist`.
+
+A "namespace" is a project's name. In a team, the hub of one machine grants all claims, and is called the "owner".
+Paths are in the form that claims use: relative to the outermost superproject, and case-folded where case is ignored.
 """
 
 import hashlib
@@ -12,6 +16,7 @@ import threading
 from collections.abc import Collection
 from concurrent import futures
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, skew, texts
@@ -26,7 +31,7 @@ from synapse_hub.core.claim import Claim, machine_of
 from synapse_hub.core.commands import SendMessage, TakeClaim
 from synapse_hub.guard.claims.merge_watch import MergeWatch
 from synapse_hub.guard.claims.outdated_files import OutdatedFiles
-from synapse_hub.guard.claims.postponed_claims import Place, PostponedClaims, settle
+from synapse_hub.guard.claims.postponed_claims import PostponedClaims, Waitlist
 from synapse_hub.guard.claims.presence import Presence
 from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.guard.transport.event_loop import EventLoop
@@ -44,6 +49,13 @@ _WAIT_S = CLIENT_DEADLINE_SECONDS / 4
 log = logging.getLogger("synapse_hub")
 
 
+class _TaskWithRoom(NamedTuple):
+    """The id of a lockable claim, which need not exist yet, and the number of files that still fit into it."""
+
+    task_id: str
+    room: int
+
+
 @dataclass(eq=False)
 class LockableClaims:
     """Takes lockable claims for the user ``person``. Thread-safe. Do not call it on the event loop."""
@@ -59,42 +71,48 @@ class LockableClaims:
     _lock: threading.Lock = field(default_factory=threading.Lock)
     _last_warning: str = ""
 
-    def take(self, here: Checkout, paths: Collection[str], *, is_made: bool = True) -> list[str]:
-        """Claim files that were changed in ``here``, or that an edit is about to change unless ``is_made``.
+    def take(self, here: Checkout, paths: Collection[str], *, is_before_edit: bool = False) -> list[str]:
+        """Claim files that were changed in ``here``. With ``is_before_edit``, an edit is only about to change them.
 
-        Return warnings for the author. A colleague's claim raises nothing: the usual check refuses the change for it.
+        Return warnings for the author. If a colleague holds a file, this raises nothing: the guard's usual check of
+        claims refuses the change.
         """
+        # `MergeWatch` frees a claimed file in which it finds no change, unless it was told to expect one.
         self._merges.expect(here.namespace(create=True), paths)
-        place = self.postpone(here, paths)
+        waitlist = self.postpone(here, paths)
 
-        def attempt() -> list[str]:
+        def claim_under_lock() -> list[str]:
             with self._lock:
-                return self._attempt(here, place, set(paths), is_made=is_made)
+                return self._try_to_claim(here, waitlist, set(paths), is_before_edit=is_before_edit)
 
-        attempting = in_thread(attempt)
-        futures.wait([attempting], _WAIT_S)
+        attempt = in_thread(claim_under_lock)
+        futures.wait([attempt], _WAIT_S)
         self.postponed.save()
-        # After an error the files still wait, and `retry` logs it.
-        return attempting.result() if attempting.done() and not attempting.exception() else []
+        # After an error the files are still on the waitlist. `retry` tries again, and logs the error if it recurs.
+        has_succeeded = attempt.done() and not attempt.exception()
+        return attempt.result() if has_succeeded else []
 
-    def postpone(self, here: Checkout, paths: Collection[str]) -> Place:
-        """Have `retry` claim those of ``paths`` that still have unmerged work then."""
+    def postpone(self, here: Checkout, paths: Collection[str]) -> Waitlist:
+        """Put ``paths`` on their waitlist, and return it. `retry` claims those that still have unmerged changes."""
         namespace = here.namespace(create=True)
-        self._presence.register(self.person, here, here.tree(create=True), namespace)
+        worktree_id = here.tree(create=True)
+        self._presence.register(self.person, here, worktree_id, namespace)
         work = tracking.begin(here.git_dir)
-        identity = repr((here.tree(), here.prefix, work.granted_on))
-        return self.postponed.add(Place(identity, here.root, namespace, work, dict.fromkeys(paths, "")))
+        checked_out_ref = work.granted_on
+        # `prefix` is the path of a submodule in its superproject.
+        identity = repr((here.tree(), here.prefix, checked_out_ref))
+        return self.postponed.add(Waitlist(identity, here.root, namespace, work, waiting=dict.fromkeys(paths, "")))
 
     def retry(self) -> None:
         """Claim the postponed files that can be claimed by now. Call this in a new thread each time."""
         if self._lock.locked():
             return
         with self._lock:
-            for place in self.postponed.places:
+            for waitlist in self.postponed.waitlists:
                 try:
-                    self._retry(place)
+                    self._retry(waitlist)
                 except (SynapseError, OSError) as error:
-                    log.warning("the lockable files of %s are not claimed yet: %s", place.root, error)
+                    log.warning("the lockable files of %s are not claimed yet: %s", waitlist.root, error)
             self.postponed.save()
 
     def tell_user(self, text: str) -> None:
@@ -103,99 +121,129 @@ class LockableClaims:
             self._last_warning = text
             self._loop.wait(self._services.transact(SendMessage(agent=HUB_AGENT, to=self.person, body=text)))
 
-    def _retry(self, place: Place) -> None:
-        here = self._checkouts.at(place.root) if os.path.exists(f"{place.root}/.git") else None
-        if here is None or here.namespace() != place.namespace:
-            place.waiting.clear()
+    def _retry(self, waitlist: Waitlist) -> None:
+        here = self._checkouts.at(waitlist.root) if os.path.exists(f"{waitlist.root}/.git") else None
+        if here is None or here.namespace() != waitlist.namespace:
+            # The checkout was deleted, or has moved to another project.
+            waitlist.waiting.clear()
             return
-        owner = self._services.team.resolve(place.namespace).remote_owner
-        if is_git_writing(here) or (owner and not self._loop.wait(self._services.peer_feeds.is_following(owner))):
+        remote_owner = self._services.team.resolve(waitlist.namespace).remote_owner
+        if is_git_writing(here):
             return
-        if due := self._due(here, place, set(place.waiting)):
-            with_work = self._merges.files_with_work(here, place.work, due)
-            settle(place, due - with_work)
-            # Their versions could not be checked at the change, if the owner was away or Git was writing.
-            in_git = [path.removeprefix(f"{here.prefix}/") for path in Spelling(here).all(with_work)]
-            self._outdated.check_save(here, in_git)
-            self._merges.expect(place.namespace, with_work)
-            for warning in self._attempt(here, place, with_work, is_made=True):
-                self.tell_user(warning)
+        if remote_owner and not self._is_connected_to(remote_owner):
+            return
+        claimable = self._claimable_now(here, waitlist, set(waitlist.waiting))
+        if not claimable:
+            return
+        unmerged = self._merges.files_with_work(here, waitlist.work, claimable)
+        waitlist.remove(claimable - unmerged)
+        # If the owner was unreachable at the change, or Git was writing, nobody has checked for newer versions yet.
+        self._outdated.check_save(here, to_git_paths(here, unmerged))
+        self._merges.expect(waitlist.namespace, unmerged)
+        for warning in self._try_to_claim(here, waitlist, unmerged, is_before_edit=False):
+            self.tell_user(warning)
 
-    def _attempt(self, here: Checkout, place: Place, paths: set[str], *, is_made: bool) -> list[str]:
-        """Claim ``paths``, or leave them waiting in ``place``. Return a warning if the limit on claims is reached."""
-        services, namespace = self._services, place.namespace
+    def _is_connected_to(self, remote_owner: str) -> bool:
+        return self._loop.wait(self._services.peer_feeds.is_following(remote_owner))
+
+    def _try_to_claim(self, here: Checkout, waitlist: Waitlist, paths: set[str], *, is_before_edit: bool) -> list[str]:
+        """Claim ``paths``, or leave them on ``waitlist``. Return a warning if the limit on claims is reached."""
+        services, namespace = self._services, waitlist.namespace
+        # A hub that has just started does not know the team's claims yet.
         self._loop.wait(services.peer_feeds.wait_for_feeds(namespace))
-        owner = services.team.resolve(namespace).remote_owner
-        unprotected: list[str] = []
-        # An owner that cannot free single files would keep each of them until all are merged.
-        if not skew.knows_partial_release(services.team.versions.get(owner)):
-            settle(place, paths)
-        elif not (owner and services.forwarder.contact.is_away(owner)):
-            new = sorted(self._due(here, place, self._renew(here, place, paths)))
-            while new:
-                task, room = self._task_with_room(place)
-                batch, new = new[:room], new[room:]
-                if self._request(here, place, task, batch) == "QUOTA_EXCEEDED":
-                    unprotected += batch
-        if is_made:
+        remote_owner = services.team.resolve(namespace).remote_owner
+        owner_frees_single_files = skew.knows_partial_release(services.team.versions.get(remote_owner))
+        owner_is_unreachable = bool(remote_owner) and services.forwarder.contact.is_away(remote_owner)
+        over_limit: list[str] = []
+        if not owner_frees_single_files:
+            # An owner of an older release would keep every file claimed until all are merged. So claim none.
+            waitlist.remove(paths)
+        elif not owner_is_unreachable:
+            unclaimed = self._renew_existing(here, waitlist, paths)
+            claimable = self._claimable_now(here, waitlist, unclaimed)
+            over_limit = self._claim_in_batches(here, waitlist, sorted(claimable))
+        if not is_before_edit:
             self._merges.stop_expecting(namespace, paths)
-        settle(place, unprotected)
-        return [_describe_unprotected(here, unprotected)] if unprotected else []
+        waitlist.remove(over_limit)
+        return [_describe_unprotected(here, over_limit)] if over_limit else []
 
-    def _renew(self, here: Checkout, place: Place, paths: set[str]) -> set[str]:
-        """Note the new change of those ``paths`` that have a lockable claim already. Return the others."""
-        services = self._services
-        for claim in services.claims.owned(self.person):
-            if not claim.is_lockable or claim.namespace != place.namespace or claim.revoked:
+    def _renew_existing(self, here: Checkout, waitlist: Waitlist, paths: set[str]) -> set[str]:
+        """Record the new change of those ``paths`` that have a lockable claim already. Return the other paths."""
+        unclaimed = paths
+        for claim in self._services.claims.owned(self.person):
+            if not claim.is_lockable or claim.namespace != waitlist.namespace or claim.revoked:
                 continue
-            if not (again := claim.covered(paths)):
+            changed_again = claim.covered(unclaimed)
+            if not changed_again:
                 continue
-            paths = paths.difference(again)
-            is_leaving = self._merges.note_work(claim.key, place.work, again)
-            is_due = claim.lease_expires_at < services.hub.now() + _TTL_S - _RENEW_EVERY_S
-            # After a restart, the claim may have ended at a `silent_owner`, which has not reported on it since.
-            if is_leaving or is_due or services.claims.silent_owner(claim.key):
-                self._request(here, place, claim.task_id, again)
+            unclaimed = unclaimed.difference(changed_again)
+            may_be_freed_right_now = self._merges.note_work(claim.key, waitlist.work, changed_again)
+            if may_be_freed_right_now or self._needs_renewal(claim):
+                self._request(here, waitlist, claim.task_id, changed_again)
             else:
-                settle(place, again)
-        return paths
+                waitlist.remove(changed_again)
+        return unclaimed
 
-    def _due(self, here: Checkout, place: Place, paths: set[str]) -> set[str]:
-        """Return the ``paths`` that need not wait for the end of another claim."""
-        claims = self._services.claims
-        # In a team, only a shared claim keeps the colleagues out.
-        plain = [] if claims.is_in_team(place.namespace) else claims.in_worktree(here.tree())
-        for claim in (*claims.of_all_machines(place.namespace), *plain):
-            # A `revoked` claim has ended, but delays new grants until its holder's machine has heard of that.
-            if claim.revoked or _covers_changes_in(claim, here):
-                covered = claim.covered(paths)
-                paths = paths.difference(covered)
-                if not claim.revoked:
-                    place.waiting |= dict.fromkeys(covered, claim.task_id)
-        return paths
+    def _needs_renewal(self, claim: Claim) -> bool:
+        expiry_if_renewed = self._services.hub.now() + _TTL_S
+        if claim.lease_expires_at < expiry_if_renewed - _RENEW_EVERY_S:
+            return True
+        # If the owner has not reported on the claim since this hub restarted, the claim may have ended there.
+        return bool(self._services.claims.silent_owner(claim.key))
 
-    def _task_with_room(self, place: Place) -> tuple[str, int]:
-        """Return the task of the place's first claim that can take more files, and how many it can take."""
-        claims = {claim.task_id: claim for claim in self._services.claims.of_all_machines(place.namespace)}
-        for number in itertools.count():
-            task = LOCKABLE_PREFIX + hashlib.sha256(f"{place.identity} {number}".encode()).hexdigest()[:8]
-            if (claim := claims.get(task)) is None:
-                break
-            if claim.owner == self.person and not claim.revoked and len(claim.paths) < MAX_DECLARED_PATHS:
-                return task, MAX_DECLARED_PATHS - len(claim.paths)
-        return task, MAX_DECLARED_PATHS
+    def _claimable_now(self, here: Checkout, waitlist: Waitlist, paths: set[str]) -> set[str]:
+        """Return the ``paths`` that need not wait for another claim to end.
 
-    def _request(self, here: Checkout, place: Place, task: str, paths: list[str]) -> str:
-        """Add ``paths`` to a task. Return the reason of a refusal, or ''.
-
-        After a conflict, the files that no colleague holds wait for `retry`.
+        For a path that an explicit claim of this machine covers, note that claim on ``waitlist``.
         """
-        branch = place.work.granted_on.removeprefix(LOCAL)
+        claims = self._services.claims
+        # A claim for one worktree does not keep colleagues out. So in a team it cannot replace a lockable claim.
+        worktree_claims = [] if claims.is_in_team(waitlist.namespace) else claims.in_worktree(here.tree())
+        project_claims = claims.of_all_machines(waitlist.namespace)
+        claimable = paths
+        for claim in (*project_claims, *worktree_claims):
+            if claim.revoked:
+                # The claim has ended, but it delays new grants until its holder's machine has heard of that.
+                claimable = claimable.difference(claim.covered(claimable))
+            elif _is_explicit_claim_for(here, claim):
+                covered = claim.covered(claimable)
+                claimable = claimable.difference(covered)
+                waitlist.waiting |= dict.fromkeys(covered, claim.task_id)
+        return claimable
+
+    def _claim_in_batches(self, here: Checkout, waitlist: Waitlist, paths: list[str]) -> list[str]:
+        """Add ``paths`` to as many claims as they need. Return those that the limit on claims has kept out."""
+        remaining, over_limit = paths, []
+        while remaining:
+            task = self._task_with_room(waitlist)
+            batch, remaining = remaining[: task.room], remaining[task.room :]
+            refusal = self._request(here, waitlist, task.task_id, batch)
+            if refusal == "QUOTA_EXCEEDED":
+                over_limit += batch
+        return over_limit
+
+    def _task_with_room(self, waitlist: Waitlist) -> _TaskWithRoom:
+        """Find the first claim of the waitlist's checkout and branch that is not full, or else an unused task id."""
+        claims = {claim.task_id: claim for claim in self._services.claims.of_all_machines(waitlist.namespace)}
+        for number in itertools.count():
+            task_id = LOCKABLE_PREFIX + hashlib.sha256(f"{waitlist.identity} {number}".encode()).hexdigest()[:8]
+            claim = claims.get(task_id)
+            if claim is None:
+                break
+            is_held_by_user = claim.owner == self.person and not claim.revoked
+            room = MAX_DECLARED_PATHS - len(claim.paths)
+            if is_held_by_user and room > 0:
+                return _TaskWithRoom(task_id, room)
+        return _TaskWithRoom(task_id, MAX_DECLARED_PATHS)
+
+    def _request(self, here: Checkout, waitlist: Waitlist, task_id: str, paths: list[str]) -> str:
+        """Ask the owner to add ``paths`` to the claim ``task_id``. Return the reason code of a refusal, or ''."""
+        branch = waitlist.work.granted_on.removeprefix(LOCAL)
         command = TakeClaim(
             agent=self.person,
             principal=of_user(os.geteuid()),
-            namespace=place.namespace,
-            task_id=task,
+            namespace=waitlist.namespace,
+            task_id=task_id,
             paths=tuple(paths),
             add=True,
             until_merged=True,
@@ -203,19 +251,26 @@ class LockableClaims:
             origin=here.tree(),
             note=f"lockable, changed on {repo_paths.show(branch)}",
         )
-        reason = self._loop.wait(claim_work.take(self._services, command))
-        if not reason:
-            settle(place, paths)
-            self._merges.note_work((place.namespace, task), place.work, paths)
-        elif reason == "SCOPE_CONFLICT":
-            # A grant is all or nothing, and its refusal names only ten files. So find the others among the claims.
-            self._loop.wait(owner_sync.catch_up(self._services, place.namespace))
-            # A claim whose merge has just been pulled ends now, and its files go on waiting.
-            self._merges.poll(place.namespace)
-            for claim in self._services.claims.of_all_machines(place.namespace):
-                if machine_of(claim.owner) and not claim.revoked:
-                    settle(place, claim.covered(paths))
-        return reason
+        refusal = self._loop.wait(claim_work.take(self._services, command))
+        if not refusal:
+            waitlist.remove(paths)
+            self._merges.note_work((waitlist.namespace, task_id), waitlist.work, paths)
+        elif refusal == "SCOPE_CONFLICT":
+            self._give_up_colleagues_files(waitlist, paths)
+        return refusal
+
+    def _give_up_colleagues_files(self, waitlist: Waitlist, paths: list[str]) -> None:
+        """After a refused request, take the ``paths`` that a colleague holds off ``waitlist``.
+
+        One held file makes the owner refuse the whole request. The other files stay on the waitlist for `retry`.
+        """
+        # The refusal names only ten files, so get the owner's current claims.
+        self._loop.wait(owner_sync.catch_up(self._services, waitlist.namespace))
+        # The user may just have pulled the colleague's merge. This poll then ends that claim, and its files stay.
+        self._merges.poll(waitlist.namespace)
+        for claim in self._services.claims.of_all_machines(waitlist.namespace):
+            if _is_from_other_machine(claim) and not claim.revoked:
+                waitlist.remove(claim.covered(paths))
 
 
 def is_git_writing(here: Checkout) -> bool:
@@ -223,18 +278,29 @@ def is_git_writing(here: Checkout) -> bool:
     return os.path.exists(f"{here.git_dir}/index.lock")
 
 
-def _covers_changes_in(claim: Claim, here: Checkout) -> bool:
-    """Return true for a claim that somebody on this machine has asked for, and whose work may be done in ``here``."""
-    # A session's claim does not wait for the merge of what others change in another checkout.
-    is_meant_for_here = here.tree() in (claim.worktree, claim.origin) or not agent_names.is_session(claim.owner)
-    is_asked_for = claim.kind is ClaimKind.EXPLICIT and not claim.is_lockable
-    return is_asked_for and is_meant_for_here and not machine_of(claim.owner)
+def to_git_paths(here: Checkout, paths: Collection[str]) -> list[str]:
+    """Convert ``paths`` from the form that claims use to Git's: relative to ``here``, and in their real case."""
+    in_real_case = Spelling(here).all(paths)
+    return [path.removeprefix(f"{here.prefix}/") for path in in_real_case]
+
+
+def _is_from_other_machine(claim: Claim) -> bool:
+    return bool(machine_of(claim.owner))
+
+
+def _is_explicit_claim_for(here: Checkout, claim: Claim) -> bool:
+    """Return true for a claim that somebody on this machine has asked for, and that protects changes in ``here``."""
+    was_taken_here = here.tree() in (claim.worktree, claim.origin)
+    # The claim of a coding agent's session does not wait for the merge of what others change in another checkout.
+    protects_this_checkout = was_taken_here or not agent_names.is_session(claim.owner)
+    was_asked_for = claim.kind is ClaimKind.EXPLICIT and not claim.is_lockable
+    return was_asked_for and protects_this_checkout and not _is_from_other_machine(claim)
 
 
 def _describe_unprotected(here: Checkout, paths: list[str]) -> str:
     files = Spelling(here).all(paths)
-    folder = os.path.commonpath([*map(os.path.dirname, files)])
+    folder = os.path.commonpath([os.path.dirname(file) for file in files])
     target = texts.shell_path(folder) if folder else "--whole-worktree"
-    claim = f"synapse-git claim {target} --shared --until-merged -C {texts.shell(here.outer.root)}"
-    shown = texts.few([*map(repo_paths.show, files)])
-    return f"you have reached the limit on claims, so nothing protects {shown}. Claim their folder: {claim}"
+    command = f"synapse-git claim {target} --shared --until-merged -C {texts.shell(here.outer.root)}"
+    shown = texts.few([repo_paths.show(file) for file in files])
+    return f"you have reached the limit on claims, so nothing protects {shown}. Claim their folder: {command}"

@@ -25,29 +25,31 @@ async def keep_reporting(services: Services) -> None:
     team = services.team
     while True:
         await asyncio.sleep(_POLL_S)
-        owners = {name: entry.owner for name, entry in team.settings.namespaces.items() if entry.owner != team.id}
-        if not owners:
+        projects = team.settings.namespaces
+        remote_owners = {name: project.owner for name, project in projects.items() if project.owner != team.id}
+        if not remote_owners:
             continue
-        reported = team.lacking_hooks_here
+        lacking_before = team.lacking_hooks_here
         team.lacking_hooks_here = await in_own_thread(_projects_lacking_hooks, services)
-        changed = reported ^ team.lacking_hooks_here
-        for namespace in changed.intersection(owners):
-            services.peer_feeds.reconnect(owners[namespace])
+        changed_projects = lacking_before ^ team.lacking_hooks_here
+        for name in changed_projects.intersection(remote_owners):
+            services.peer_feeds.reconnect(remote_owners[name])
 
 
 def _projects_lacking_hooks(services: Services) -> set[str]:
     """Return the namespace (the project's name) of each clone that the hub knows, and in which our hooks do not run."""
-    # The worktrees of a clone share its hooks, so one of them is enough. A scratch worktree belongs to `doctor`.
+    # The worktrees of a clone share its hooks, so one of them is enough. A scratch worktree is a test by `doctor`.
     roots_by_clone = {}
-    for entry in services.hub.state.worktrees.values():
-        root = os_paths.from_wire(entry.root)
-        if not is_scratch(entry) and os.path.lexists(f"{root}/.git"):
-            roots_by_clone[entry.repository] = root
+    for worktree in services.hub.state.worktrees.values():
+        root = os_paths.from_wire(worktree.root)
+        if not is_scratch(worktree) and os.path.lexists(f"{root}/.git"):
+            roots_by_clone[worktree.repository] = root
     lacking = set()
     for root in roots_by_clone.values():
         with suppress(CheckoutError, OSError):  # nobody can commit in a clone that Git cannot open
             git_dir = checkout.at(root)
-            clone = Checkout(root, git_dir, checkout.shared(git_dir), git_config.cached(git_dir).settings)
+            common_dir = checkout.shared(git_dir)
+            clone = Checkout(root, git_dir, common_dir, git_config.cached(git_dir).settings)
             if not clone.runs_our_hooks():
                 lacking.add(clone.namespace())
     return lacking

@@ -19,7 +19,10 @@ ROUTE = "/v2/team/versions"
 
 
 class TeamVersionsBody(Body, frozen=True, kw_only=True):
-    """A request to record the ``merged`` versions, and to return those of ``paths`` on the branch ``base``."""
+    """A request to record the ``merged`` versions, and to return those of ``paths`` on the branch ``base``.
+
+    ``namespace`` is the name of the project.
+    """
 
     namespace: str
     base: str
@@ -28,16 +31,18 @@ class TeamVersionsBody(Body, frozen=True, kw_only=True):
 
 
 async def exchange(services: Services, body: TeamVersionsBody) -> list[MergedVersion]:
-    """Have the owner act on ``body``, and return its versions. There are none if it does not answer in time."""
-    owner, contact = services.team.resolve(body.namespace).remote_owner, services.forwarder.contact
-    if not owner:
+    """Send ``body`` to the owner, and return the versions that it asks for. Return none if no answer comes in time."""
+    remote_owner = services.team.resolve(body.namespace).remote_owner
+    if not remote_owner:
         return await answer(services, body)
     # An agent's edit waits for the answer, so do not ask again after a timeout until the owner is back.
-    if contact.outage(owner):
+    contact = services.forwarder.contact
+    if contact.outage(remote_owner):
         return []
     request = msgspec.json.encode(replace(body, paths=repo_paths.paths_to_wire(body.paths)))
+    timeout_s = OWNER_VERDICT_DEADLINE_SECONDS * deadlines.FACTOR
     try:
-        reply = await contact.post(owner, ROUTE, JSON, request, OWNER_VERDICT_DEADLINE_SECONDS * deadlines.FACTOR)
+        reply = await contact.post(remote_owner, ROUTE, JSON, request, timeout_s)
         # A refusal has no versions. An owner that runs 0.18.0 refuses, since it lacks the route.
         return msgspec.convert(reply.document.get("versions", []), list[MergedVersion])
     except Unreachable, msgspec.ValidationError:
@@ -46,10 +51,14 @@ async def exchange(services: Services, body: TeamVersionsBody) -> list[MergedVer
 
 async def answer(services: Services, body: TeamVersionsBody) -> list[MergedVersion]:
     """Act on ``body`` as the owner. Raises: InvalidScope, for a path that cannot be in a repository."""
-    now, merged = services.hub.now(), []
+    now = services.hub.now()
+    merged = []
     for version in body.merged:
         path = repo_paths.to_wire(repo_paths.normalise(repo_paths.from_wire(version.path)))
         merged.append(replace(version, namespace=body.namespace, path=path, at=now))
     if merged:
-        await services.transact(RecordEvent(ReportSettled(at=now, number=0, versions=tuple(merged))))
+        # A standby hub of an earlier release could not read a new kind of event. So the versions are stored in a
+        # `ReportSettled` with the number 0, which changes nothing on such a hub.
+        event = ReportSettled(at=now, number=0, versions=tuple(merged))
+        await services.transact(RecordEvent(event))
     return merged_versions.find(services.hub.state.team.versions, body.namespace, body.base, body.paths, now)
