@@ -16,7 +16,7 @@ def test_git_is_started_again_only_after_the_file_has_changed(box, monkeypatch):
     repo.run("bob", "echo other | cat - a >b; mv b a")
     common_dir = str(box.cwd / ".git")
     with closing(Store(location.folder(box.env, common_dir))) as store:
-        (loss,) = losses.recent(store)
+        (loss,) = losses.grouped(store, [stored for stored in store.removals() if stored.entry.victims])
         advice = loss_advice.way_back(store, common_dir, loss)
         assert "--beside" not in advice
         with monkeypatch.context() as patched:
