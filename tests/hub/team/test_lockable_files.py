@@ -287,6 +287,19 @@ def test_the_claim_follows_the_release_of_a_claim_that_covered_the_file(team):
     assert settled(owner, member) == {"boat.png"}
 
 
+def test_the_claim_follows_although_a_task_of_the_same_name_was_forced_away_in_another_project(team):
+    owner, member = team
+    other = member.repo.parent / "another-project"
+    member.done("git", "init", "-q", other)
+    member.done("synapse-git", "claim", "notes.txt", "-t", "art", agent="ben", cwd=other)
+    member.done("synapse-git", "claim", "boat.png", "-t", "art")
+    member.write("boat.png")
+    assert not settled(owner, member)
+    member.done("synapse-git", "release", "-t", "art", "--force", "--reason", "over", cwd=other)
+    member.done("synapse-git", "release", "-t", "art")
+    assert settled(owner, member) == {"boat.png"}
+
+
 def test_no_claim_follows_one_that_was_forced_away_while_the_hub_was_stopped(team):
     owner, member = team
     member.done("synapse-git", "claim", "boat.png", "dock.png", "-t", "art")

@@ -134,7 +134,7 @@ class PostponedClaims:
             elif isinstance(event, ClaimReleased):
                 is_released_by_other = event.by != event.owner
                 if event.merged or is_released_by_other:
-                    self._forget_files_waiting_for(event.task_id)
+                    self._forget_files_waiting_for(event)
 
     def _forget_files_under(self, claim: Claim) -> None:
         """Take the files under ``claim`` off the waitlists, if they were waiting for a claim to end."""
@@ -143,6 +143,7 @@ class PostponedClaims:
                 waiting_for_a_claim = [path for path, task_id in waitlist.waiting.copy().items() if task_id]
                 waitlist.remove(claim.covered(waiting_for_a_claim))
 
-    def _forget_files_waiting_for(self, ended_task_id: str) -> None:
+    def _forget_files_waiting_for(self, ended: ClaimReleased) -> None:
         for waitlist in self.waitlists:
-            waitlist.remove([path for path, task_id in waitlist.waiting.copy().items() if task_id == ended_task_id])
+            if waitlist.namespace == ended.namespace:
+                waitlist.remove([path for path, task_id in waitlist.waiting.copy().items() if task_id == ended.task_id])
