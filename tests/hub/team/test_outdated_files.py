@@ -118,3 +118,15 @@ def test_a_save_while_the_owner_is_away_is_checked_when_it_is_back(people):
     settle(ana)
     (item,) = until(bob.alerts)
     assert item["text"] == "changed here, but origin/main has a newer version: src/a.py"
+
+
+def test_a_postponed_claim_raises_no_alert_on_an_older_branch(people):
+    ana, bob = people
+    merge(ana, ana, CHANGE)
+    bob.sh("git branch older; git pull -q")
+    settle(bob)
+    ana.stop_hub()
+    bob.sh(f"{CHANGE}; git commit -qam change; git switch -q older")
+    settle(ana)
+    until(lambda: settle(bob) or hub_client.claims(ana.env))
+    assert bob.alerts() == []

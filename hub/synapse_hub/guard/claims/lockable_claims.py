@@ -138,7 +138,9 @@ class LockableClaims:
         unmerged = self._merges.files_with_work(here, waitlist.work, claimable)
         waitlist.remove(claimable - unmerged)
         # If the owner was unreachable at the change, or Git was writing, nobody has checked for newer versions yet.
-        self._outdated.check_save(here, to_git_paths(here, unmerged))
+        # That check compares HEAD, so it says nothing about a change on another branch.
+        if tracking.head_of(here.git_dir) == waitlist.work.granted_on:
+            self._outdated.check_save(here, to_git_paths(here, unmerged))
         self._merges.expect(waitlist.namespace, unmerged)
         for warning in self._try_to_claim(here, waitlist, unmerged, is_before_edit=False):
             self.tell_user(warning)
