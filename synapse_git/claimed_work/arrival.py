@@ -1,17 +1,15 @@
 """Prove that the work under a claim is merged, without asking the holder's machine. Start at `merged`.
 
-Ana's claim lasts until her pull request is merged, and her laptop may be closed by then. Her `WorkReport` names the
-"base" (the branch to merge into), the base's commit at that time, and her version of each file. This module looks for
-those files in the first-parent commits that the base has gained since. Older commits prove nothing, since her work may
-be to restore what the base once had.
+Ana has claimed some files until her pull request is merged, and her laptop may be closed by then. Her `WorkReport`
+names the base branch (such as main), that branch's commit at the time, and her version of each file. This module
+searches the first-parent commits that the base branch has gained since. Older commits prove nothing, since her work may
+be to restore what the branch once had.
 
-A "step" is one such commit's change of one file. A merge by rebase brings her change in several steps, so each "run" of
-consecutive steps is compared with the report, as one change. A run matches if it ends in her version, or has her
-"digest": a hash of the patch without line numbers (see `file_changes`). Functions may raise `CheckoutError`.
+Functions may raise `CheckoutError`.
 """
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.claimed_work import file_changes
@@ -20,119 +18,203 @@ from synapse_git.claimed_work.report import ReportedFile, WorkReport
 from synapse_git.repo import git
 from synapse_git.repo.commit_graph import CommitGraph
 
-# A run has at most this many steps, unless it begins with the file's first step. This bounds the patches to compute.
-_LONGEST_RUN = 20
+# A range has at most this many changes, unless it begins with the first one. This bounds the patches to compute.
+_MAX_RANGE_LENGTH = 20
 
-# The digest (a string) and the hunks (bytes) of each run. The digest identifies the whole change, and a hunk a part.
-type _Traits = Mapping[Change, set[str | bytes]]
+
+class _Patch(NamedTuple):
+    """The ``hunks`` of a change, without line numbers, and a ``digest``, which is a hash of the whole change.
+
+    The digest is '' for a binary file, and if a partial clone lacks the file's content.
+    """
+
+    digest: str
+    hunks: list[bytes]
+
+
+type _Patches = Mapping[Change, _Patch]
+
+
+class _Range(NamedTuple):
+    """Consecutive changes of one file, from index ``first`` through ``last``, and their ``combined`` effect.
+
+    A merge by rebase brings the holder's work in several commits, so only such a range may equal her report.
+    """
+
+    first: int
+    last: int
+    combined: Change
 
 
 class _FileHistory(NamedTuple):
-    """The base's ``steps`` on a reported ``file``, oldest first.
+    """What the base branch has done to a ``reported`` file since the report.
 
-    ``has_commits`` is true if the base has gained the reported commits themselves, as by a merge commit or a
-    fast-forward.
+    Attributes:
+        changes: one for each commit that changes the file, oldest first.
+        has_holders_commits: the branch has gained the reported commits themselves, as by a merge commit or a
+            fast-forward.
     """
 
-    file: ReportedFile
-    steps: list[Change]
-    has_commits: bool
+    reported: ReportedFile
+    changes: list[Change]
+    has_holders_commits: bool
 
     @property
     def ends_as_reported(self) -> bool:
-        return bool(self.steps) and self.steps[-1].after == self.file.version
+        return bool(self.changes) and self.changes[-1].after == self.reported.version
 
-    def runs(self) -> Iterator[tuple[int, int, Change]]:
-        """Yield the index of the first and of the last step of each run, and its change."""
-        for last, step in enumerate(self.steps):
-            for first in {0, *range(max(last + 1 - _LONGEST_RUN, 0), last + 1)}:
-                yield first, last, self.steps[first].through(step)
+    def ranges(self) -> Iterator[_Range]:
+        for last, last_change in enumerate(self.changes):
+            earliest = max(last + 1 - _MAX_RANGE_LENGTH, 0)
+            for first in {0, *range(earliest, last + 1)}:
+                yield _Range(first, last, self.changes[first].through(last_change))
 
 
 def merged(repository: git.Access, reports: Sequence[WorkReport], tips: Mapping[str, str]) -> set[WorkReport]:
-    """Return the ``reports`` whose work is all in their base. ``tips`` has the commit of each base, by name.
+    """Return the ``reports`` whose work is all merged. ``tips`` has the commit of each base branch, by name.
 
     Only a report that lists all of the holder's work (`WorkReport.is_whole`) can be returned.
     """
-    arrived = arrived_files(repository, [report for report in reports if report.is_whole], tips)
+    whole_reports = [report for report in reports if report.is_whole]
+    arrived = arrived_files(repository, whole_reports, tips)
     return {report for report, files in arrived.items() if files.issuperset(report.files)}
 
 
 def arrived_files(
     repository: git.Access, reports: Sequence[WorkReport], tips: Mapping[str, str]
 ) -> dict[WorkReport, set[ReportedFile]]:
-    """Return the files of each report whose change the base has received, and has not taken back."""
-    histories = _histories(repository, reports, tips)
-    # A file that ends exactly as reported has arrived. Only the other files need patches.
-    in_doubt = (history for of_report in histories.values() for history in of_report if not history.ends_as_reported)
-    runs = [run for history in in_doubt for _, _, run in history.runs()]
-    hunks = file_changes.hunks(repository, [*runs, *map(Change.undone, runs)])
-    traits: _Traits = {run: {file_changes.digest(run, hunks[run]), *hunks[run]} for run in hunks}
-    return {
-        report: {history.file for history in of_report if history.ends_as_reported or _has_arrived(history, traits)}
-        for report, of_report in histories.items()
-    }
+    """Return the files of each report whose change the base branch has received, and has not reverted."""
+    histories_by_report = _read_histories(repository, reports, tips)
+    all_histories = [*histories for histories in histories_by_report.values()]
+    patches = _read_patches(repository, all_histories)
+    arrived = {}
+    for report, histories in histories_by_report.items():
+        arrived[report] = {history.reported for history in histories if _has_arrived(history, patches)}
+    return arrived
 
 
-def _histories(
+# ---- reading Git ----
+
+
+def _read_histories(
     repository: git.Access, reports: Sequence[WorkReport], tips: Mapping[str, str]
 ) -> dict[WorkReport, list[_FileHistory]]:
-    """Find what the base has done to the files of each report.
+    """Find what the base branch has done to the files of each report.
 
-    A report is left out if the base's tip lacks its ``base_commit``, as in a clone that has not fetched for a while.
+    A report is left out if the branch lacks its ``base_commit``, as in a clone that has not fetched for a while.
     """
-    heads = {*(tips.get(report.base, ""), report.base_commit, *report.commits) for report in reports}
-    graph = CommitGraph(repository, heads)
-    by_tip = defaultdict[str, list[WorkReport]](list)
+    commits = set[str]()
     for report in reports:
-        if graph.contains(tip := tips.get(report.base, ""), report.base_commit):
-            by_tip[tip].append(report)
-    found = {}
-    for tip, of_base in by_tip.items():
-        spans = [*graph.first_parents(tip, until=[report.base_commit for report in of_base])]
-        paths = {file.version.path for report in of_base for file in report.files}
-        steps = defaultdict[str, list[Change]](list)
-        for changes in file_changes.in_spans(repository, reversed(spans), paths).values():
-            for path, change in changes.items():
-                steps[path].append(change)
-        for report in of_base:
-            found[report] = [*_since_report(graph, tip, report, steps)]
-    return found
+        commits.update([tips.get(report.base, ""), report.base_commit, *report.commits])
+    graph = CommitGraph(repository, commits)
+
+    reports_by_tip = defaultdict[str, list[WorkReport]](list)
+    for report in reports:
+        tip = tips.get(report.base, "")
+        if graph.contains(tip, report.base_commit):
+            reports_by_tip[tip].append(report)
+
+    histories = {}
+    for tip, reports_of_tip in reports_by_tip.items():
+        changes_by_path = _read_changes(repository, graph, tip, reports_of_tip)
+        for report in reports_of_tip:
+            histories[report] = [*_histories_since(report, graph, tip, changes_by_path)]
+    return histories
 
 
-def _since_report(
-    graph: CommitGraph, tip: str, report: WorkReport, steps: Mapping[str, list[Change]]
+def _read_changes(
+    repository: git.Access, graph: CommitGraph, tip: str, reports: Sequence[WorkReport]
+) -> Mapping[str, list[Change]]:
+    """Return the changes of each reported path, oldest first, from the oldest of the ``reports`` up to ``tip``."""
+    parents_and_commits = [*graph.first_parents(tip, until=[report.base_commit for report in reports])]
+    reported_files = [*report.files for report in reports]
+    paths = {file.version.path for file in reported_files}
+    changes_by_path = defaultdict[str, list[Change]](list)
+    for changes_of_commit in file_changes.in_spans(repository, reversed(parents_and_commits), paths).values():
+        for path, change in changes_of_commit.items():
+            changes_by_path[path].append(change)
+    return changes_by_path
+
+
+def _histories_since(
+    report: WorkReport, graph: CommitGraph, tip: str, changes_by_path: Mapping[str, list[Change]]
 ) -> Iterator[_FileHistory]:
-    """Yield the history of each reported file. ``steps`` may begin before this report, so older ones are dropped."""
+    """Yield the history of each file of ``report``, without the changes that are older than the report."""
 
-    def is_gained(commit: str) -> bool:
+    def is_new_in_base(commit: str) -> bool:
         return graph.contains(tip, commit) and not graph.contains(report.base_commit, commit)
 
-    has_commits = bool(report.commits) and all(map(is_gained, report.commits))
+    has_holders_commits = bool(report.commits) and all(map(is_new_in_base, report.commits))
     for file in report.files:
-        yield _FileHistory(file, [step for step in steps[file.version.path] if is_gained(step.span[1])], has_commits)
+        new_changes = []
+        for change in changes_by_path[file.version.path]:
+            _parent, commit = change.span
+            if is_new_in_base(commit):
+                new_changes.append(change)
+        yield _FileHistory(file, new_changes, has_holders_commits)
 
 
-def _has_arrived(history: _FileHistory, traits: _Traits) -> bool:
-    """Return true if the base has received the reported change of a file, and has undone none of it since."""
-    # A partial clone may lack the content of a step. For a text file, that step may have reverted a part of the work.
-    is_readable = all("" not in traits[step] | traits[step.undone()] for step in history.steps)
-    if history.file.digest and not is_readable:
+def _read_patches(repository: git.Access, histories: Iterable[_FileHistory]) -> _Patches:
+    """Return the patch of each range, forwards and backwards. A file that ends as reported needs none."""
+    forwards: list[Change] = []
+    for history in histories:
+        if not history.ends_as_reported:
+            forwards += [each.combined for each in history.ranges()]
+    backwards = [change.undone() for change in forwards]
+    hunks_by_change = file_changes.hunks(repository, forwards + backwards)
+    return {change: _Patch(file_changes.digest(change, hunks), hunks) for change, hunks in hunks_by_change.items()}
+
+
+# ---- judging one file ----
+
+
+def _has_arrived(history: _FileHistory, patches: _Patches) -> bool:
+    """Return true if the base branch has received the reported change of a file, and has reverted none of it."""
+    if history.ends_as_reported:
+        return True
+
+    # A change that cannot be read may have reverted a part of the work.
+    is_text_file = bool(history.reported.digest)
+    if is_text_file and not all(_is_readable(change, patches) for change in history.changes):
         return False
-    reported = {history.file.version, history.file.digest} - {""}
-    arrivals = [last for _, last, run in history.runs() if not reported.isdisjoint((run.after, *traits[run]))]
-    if arrivals:
-        return not _is_undone_after(max(arrivals), history, traits)
-    # No run matches. If the base has the holder's own commits, the merge may have resolved a conflict, or brought
-    # further commits. It is unknown which step was the merge, so no step may have been undone.
-    steps = range(len(history.steps))
-    return history.has_commits and bool(steps) and not any(_is_undone_after(step, history, traits) for step in steps)
+
+    matching = [each for each in history.ranges() if _is_as_reported(each.combined, history.reported, patches)]
+    if matching:
+        arrived_at = max(each.last for each in matching)
+        return not _has_revert_after(arrived_at, history, patches)
+
+    if history.has_holders_commits and history.changes:
+        # The merge may have resolved a conflict, or brought further commits. Any of the changes could be that merge, so
+        # none of them may have been reverted.
+        return not any(_has_revert_after(index, history, patches) for index in range(len(history.changes)))
+    return False
 
 
-def _is_undone_after(step: int, history: _FileHistory, traits: _Traits) -> bool:
-    """Return true if a run after ``step`` restores an earlier version, or reverts a hunk of an earlier run."""
-    # Both sets mix versions, digests and hunks. A later run reverts an earlier one if its opposite has the same digest,
-    # or shares a hunk. The empty digest, as of a binary file, matches nothing.
-    earlier = {*(run.before, *traits[run]) for _, last, run in history.runs() if last <= step} | {history.file.digest}
-    later = {*(run.after, *traits[run.undone()]) for first, _, run in history.runs() if first > step}
-    return bool((earlier & later) - {""})
+def _is_readable(change: Change, patches: _Patches) -> bool:
+    return bool(patches[change].digest and patches[change.undone()].digest)
+
+
+def _is_as_reported(change: Change, reported: ReportedFile, patches: _Patches) -> bool:
+    """Return true if ``change`` results in the holder's version of the file, or has the same patch as hers."""
+    has_same_patch = bool(reported.digest) and patches[change].digest == reported.digest
+    return change.after == reported.version or has_same_patch
+
+
+def _has_revert_after(index: int, history: _FileHistory, patches: _Patches) -> bool:
+    """Return true if the changes after ``index`` revert the reported change, or something up to ``index``."""
+    earlier = [each.combined for each in history.ranges() if each.last <= index]
+    later = [each.combined for each in history.ranges() if each.first > index]
+
+    old_versions = {change.before for change in earlier}
+    restores_old_version = any(change.after in old_versions for change in later)
+
+    # A revert, read backwards, has the patch of the change that it reverts.
+    later_backwards = [patches[change.undone()] for change in later]
+
+    earlier_digests = {patches[change].digest for change in earlier} | {history.reported.digest}
+    reverts_whole_change = any(patch.digest in earlier_digests for patch in later_backwards if patch.digest)
+
+    earlier_hunks = {*patches[change].hunks for change in earlier}
+    reverts_hunk = any(earlier_hunks.intersection(patch.hunks) for patch in later_backwards)
+
+    return restores_old_version or reverts_whole_change or reverts_hunk

@@ -72,13 +72,12 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         files: the claimed files in which the pushed work differs from the base. A path can occur in several versions.
         has_further_work: the arrival of ``files`` in the base would not prove that all work is merged. For example,
             some work is uncommitted, unpushed, or meant for another base, or ``files`` had no room for it.
-        branches: the pushed branches. It is None if a hub of release 0.18.0 has written the report or passed it on.
-            That release drops this field, the next two fields, and the digests.
+        branches: the pushed branches, or None: see `_has_lost_fields`.
         other_files: the claimed files of the branches whose ``is_work`` is false.
         is_incomplete: the report lacks work that a later holder of the claim cannot find. Either ``files`` had no room
             for all pushed work, or the claim was handed to another agent while it had further work.
         further_files: those ``files`` that have further work, or None if that is not known file by file. Only a claim
-            on lockable files has this, since each of its files leaves it by itself.
+            on files with Git's ``lockable`` attribute has this, since its files are released one by one.
     """
 
     base: str = ""
@@ -112,41 +111,57 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             return set()
         return {file.version.path for file in self.files} - {file.version.path for file in self.further_files}
 
-    def agrees_with(self, other: WorkReport | None) -> bool:
-        """Return true if the reports are equal. If either comes from 0.18.0, compare only what that release keeps."""
-        if other and None in (self.branches, other.branches):
-            return self._basics() == other._basics()
-        return self == other
+    @property
+    def _has_lost_fields(self) -> bool:
+        """Whether a hub of release 0.18.0 has written the report or passed it on.
 
-    def _basics(self) -> object:
-        return self.base, self.base_commit, [file.version for file in self.files], self.has_further_work
+        That release drops the digests, ``branches``, and all fields after ``branches``.
+        """
+        return self.branches is None
+
+    def agrees_with(self, other: WorkReport | None) -> bool:
+        """Return true if the reports are equal, apart from the fields that one of them has lost."""
+        if other is None:
+            return False
+        if not (self._has_lost_fields or other._has_lost_fields):
+            return self == other
+        has_same_base = self.base == other.base and self.base_commit == other.base_commit
+        has_same_files = [file.version for file in self.files] == [file.version for file in other.files]
+        return has_same_base and has_same_files and self.has_further_work == other.has_further_work
 
     def fits(self) -> bool:
         """Return true if the report is within the limits on its size."""
         return len(self.all_files) <= MAX_REPORTED_FILES and len(msgspec.json.encode(self)) <= MAX_REPORT_BYTES
 
     def shortened(self) -> WorkReport:
-        """Return a report that `fits`: drop the lists that a check can do without, halve ``files``, drop branches.
+        """Return a report that `fits`, by dropping the least useful parts first.
 
         A check still recognises a dropped file if the report names its branch, and the checking repository has the
         branch's commit.
         """
-        report = self if self.fits() else replace(self, other_files=(), further_files=None)
+        if self.fits():
+            return self
+        report = replace(self, other_files=(), further_files=None)
         while not report.fits():
             if report.files:
                 half = report.files[: len(report.files) // 2]
                 report = replace(report, files=half, has_further_work=True, is_incomplete=True)
             else:
-                report = replace(report, branches=(report.branches or ())[:-1])
+                branches = report.branches or ()
+                report = replace(report, branches=branches[:-1])
         return report
 
     def may_be_incomplete(self) -> bool:
-        """Return ``is_incomplete``, or a cautious guess at it for a report from 0.18.0, which drops that field."""
-        if self.is_incomplete or self.branches is not None:
-            return self.is_incomplete
-        # `shortened` halves a list that does not fit. So assume that it did, if twice this list plus one file would not
-        # fit.
-        return not replace(self, files=(*self.files, *self.files, *self.files[:1]), other_files=()).fits()
+        """Return true if ``is_incomplete`` is set, or may have been set before the report lost that field."""
+        if self.is_incomplete:
+            return True
+        return self._has_lost_fields and self._may_have_been_halved()
+
+    def _may_have_been_halved(self) -> bool:
+        """Return true if ``files`` is so long that it could be the half that `shortened` has kept."""
+        # Halving rounds down, so the original list had up to twice as many files, plus one.
+        longest_original = self.files * 2 + self.files[:1]
+        return not replace(self, files=longest_original, other_files=()).fits()
 
     def is_valid(self) -> bool:
         """Return true if the report `fits`, and other machines can safely pass its fields to Git."""

@@ -1,11 +1,11 @@
 """Write the report that tells a team what the holder of a claim has pushed. Start at `write`.
 
-A claim's "work" is the commits under its paths whose merge the claim waits for. Their "base" is the long-lived branch,
-such as main, that they will be merged into. `tracking` finds the work in one clone, and this module turns it into a
-`WorkReport`. Functions may raise `CheckoutError`.
+Ana claims ``src/``, and commits there on a branch. Those commits are the claim's "work". Their "base" is the long-lived
+branch, such as main, that they will be merged into. `tracking` finds the work in one clone, and this module turns it
+into a `WorkReport`. Functions may raise `CheckoutError`.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -18,92 +18,127 @@ from synapse_git.repo import git
 from synapse_git.repo.branch_refs import FETCHED, Ref
 
 
-class _Pushed(NamedTuple):
-    """A commit that the remote branch ``name`` has, or is about to get."""
+class _RemoteCommit(NamedTuple):
+    """A ``commit`` that a ``branch`` on the remote has, or is about to get, and what its base lacks of it."""
 
-    name: str
+    branch: str
     commit: str
     unmerged: Unmerged
 
 
-def write(work: Work, now: Branches, found: Mapping[str, Unmerged | None], covered: Covered) -> WorkReport:
+def write(work: Work, snapshot: Branches, by_ref: Mapping[str, Unmerged | None], covered: Covered) -> WorkReport:
     """Return the report for one clone. The caller sets ``has_further_work`` if some work is uncommitted.
 
     Args:
-        work: what the hub remembers of the claim in this clone.
-        now: the clone's branches at this moment.
-        found: for each ref with work, what its base lacks, or None if it has no base. `tracking.survey` finds this.
+        work: what is remembered of the claim in this clone.
+        snapshot: the clone's branches at this moment.
+        by_ref: for each ref with work, what its base lacks, or None if it has no base.
         covered: selects the claimed files from a list of files.
     """
-    lacking = {ref: unmerged for ref, unmerged in found.items() if unmerged and unmerged.files}
-    local_tips = {work.changes[ref].tip for ref in lacking if not ref.startswith(FETCHED)}
-    # The work on remote-tracking refs, whose names begin with `FETCHED`.
-    fetched = [
-        _Pushed(now.lines.name_of(ref), work.changes[ref].tip, lacking[ref])
-        for ref in sorted(lacking)
-        if ref.startswith(FETCHED)
-    ]
-    # The holder's pushes. The `pre-push` hook announces a push before Git sends it, so no ref may show it yet.
-    announced = [
-        _Pushed(name, push.new, unmerged)
-        for name, push in sorted(work.pushes.items())
-        if (unmerged := now.unmerged_push(push, covered))
-    ]
-    targets = [unmerged.base for unmerged in lacking.values()] or _likely_base(work, now, announced)
-    if not targets:
+    unmerged_refs = {ref: unmerged for ref, unmerged in by_ref.items() if unmerged and unmerged.files}
+    local_tips = {work.changes[ref].tip for ref in unmerged_refs if not _is_remote_tracking(ref)}
+    on_remote = _work_on_remote(work, snapshot, unmerged_refs)
+    pushes = _unmerged_pushes(work, snapshot, covered)
+
+    bases = [unmerged.base for unmerged in unmerged_refs.values()]
+    base = bases[0] if bases else _likely_base(work, snapshot, pushes)
+    if base is None:
         return WorkReport(branches=())
 
-    # An announced push adds to the work only if it pushes the tip of a local branch with work. The files of the commits
-    # that are not awaited go into `other_files`.
-    awaited = _awaited(work, now, fetched, [pushed for pushed in announced if pushed.commit in local_tips])
-    # A report names one base, so nobody else can prove the merge of work that is meant for two.
-    lacks_one_base = len(set(targets)) > 1 or None in found.values()
-    has_unpushed = any(not _is_within(now, tip, awaited, covered) for tip in local_tips)
-    branches = {ReportedBranch(one.name, one.commit, one.commit in awaited): one for one in (*fetched, *announced)}
-    files = {*_files(now, pushed) for branch, pushed in branches.items() if branch.is_work}
-    other_files = {*_files(now, pushed) for branch, pushed in branches.items() if not branch.is_work}
+    # Ana may also push claimed files on a branch that is no part of this work, such as an older pull request.
+    pushes_of_work = [push for push in pushes if push.commit in local_tips]
+    must_merge = _commits_to_merge(work, snapshot, on_remote, pushes_of_work)
+
+    # A report names one base, so nobody else can prove the merge of work that is meant for two, or for none.
+    has_several_bases = len(set(bases)) > 1
+    has_work_without_base = None in by_ref.values()
+    has_unpushed_work = not all(_is_pushed(snapshot, tip, must_merge, covered) for tip in local_tips)
+
+    # A push that has succeeded is in both lists. The dict keeps it once.
+    by_branch = {}
+    for remote in on_remote + pushes:
+        by_branch[ReportedBranch(remote.branch, remote.commit, is_work=remote.commit in must_merge)] = remote
+    files = _files_of(snapshot, [remote for branch, remote in by_branch.items() if branch.is_work])
+    other_files = _files_of(snapshot, [remote for branch, remote in by_branch.items() if not branch.is_work])
+
     return WorkReport(
-        base=now.lines.name_of(targets[0].name),
-        base_commit=targets[0].commit,
+        base=snapshot.mainlines.name_of(base.name),
+        base_commit=base.commit,
         files=_in_order(files),
-        has_further_work=lacks_one_base or has_unpushed,
-        branches=tuple(branches),
+        has_further_work=has_several_bases or has_work_without_base or has_unpushed_work,
+        branches=tuple(by_branch),
         other_files=_in_order(other_files - files),
     )
 
 
-def _likely_base(work: Work, now: Branches, announced: Sequence[_Pushed]) -> list[Ref]:
-    """Return at most one base for a claim without unmerged work.
-
-    That is the base of the branch on which the claim was taken, or else the base of a push.
-    """
-    of_grant = now.targets(now.bases_of(work.granted_on, now.tip(work.granted_on))) if work.granted_on else []
-    return [*of_grant, *(pushed.unmerged.base for pushed in announced)][:1]
+def _is_remote_tracking(ref: str) -> bool:
+    return ref.startswith(FETCHED)
 
 
-def _awaited(work: Work, now: Branches, fetched: Sequence[_Pushed], announced: Sequence[_Pushed]) -> set[str]:
-    """Return the pushed commits whose merge ends the claim."""
-    # If the holder is pushing a new version of a branch, wait for that version only. The previous version stays in the
-    # report with `is_work` false, so it still passes if the push fails.
-    replaced = {(pushed.name, work.pushes[pushed.name].old) for pushed in announced}
-    commits = {pushed.commit for pushed in (*fetched, *announced) if (pushed.name, pushed.commit) not in replaced}
-    # If one branch is built on another, both may be squashed into one commit. So wait only for the upper branch.
-    return {commit for commit in commits if not any(now.contains(other, commit) for other in commits - {commit})}
+def _work_on_remote(work: Work, snapshot: Branches, unmerged_refs: Mapping[str, Unmerged]) -> list[_RemoteCommit]:
+    """List the unmerged work that the clone's remote-tracking refs show."""
+    found = []
+    for ref in sorted(unmerged_refs):
+        if _is_remote_tracking(ref):
+            found.append(_RemoteCommit(snapshot.mainlines.name_of(ref), work.changes[ref].tip, unmerged_refs[ref]))
+    return found
 
 
-def _is_within(now: Branches, tip: str, pushed: set[str], covered: Covered) -> bool:
-    """Return true if one of the ``pushed`` commits has all claimed changes of the local ``tip``."""
-    return any(now.contains(one, tip) or not covered([file.path for file in now.diff(one, tip)]) for one in pushed)
+def _unmerged_pushes(work: Work, snapshot: Branches, covered: Covered) -> list[_RemoteCommit]:
+    """List the holder's unmerged pushes. The `pre-push` hook records a push before any ref shows it."""
+    found = []
+    for branch, push in sorted(work.pushes.items()):
+        if unmerged := snapshot.unmerged_push(push, covered):
+            found.append(_RemoteCommit(branch, push.new, unmerged))
+    return found
 
 
-def _files(now: Branches, pushed: _Pushed) -> list[ReportedFile]:
-    """List the claimed files of ``pushed`` that its base lacks, each with the digest of its unmerged change."""
-    digests = now.digests(pushed.unmerged.fork, pushed.commit, frozenset(pushed.unmerged.files))
-    return [
-        ReportedFile(to_wire(path), mode, oid, digests.get(path, ""))
-        for path, mode, oid in now.diff(pushed.unmerged.base.commit, pushed.commit)
-        if path in pushed.unmerged.files
-    ]
+def _likely_base(work: Work, snapshot: Branches, pushes: Sequence[_RemoteCommit]) -> Ref | None:
+    """Guess the base of a claim without unmerged work, from the branch on which it was taken, or else from a push."""
+    if work.granted_on:
+        names = snapshot.base_names(work.granted_on, snapshot.tip(work.granted_on))
+        if bases := snapshot.base_refs(names):
+            return bases[0]
+    return pushes[0].unmerged.base if pushes else None
+
+
+def _commits_to_merge(
+    work: Work, snapshot: Branches, on_remote: list[_RemoteCommit], pushes: list[_RemoteCommit]
+) -> set[str]:
+    """Return the pushed commits that must be merged before the claim ends."""
+    # If Ana is pushing a new version of a branch, only that version must be merged. The report still lists the version
+    # that she overwrites, so that checks accept it as hers if the push fails.
+    overwritten = {push.branch: work.pushes[push.branch].old for push in pushes}
+    commits = {remote.commit for remote in on_remote + pushes if remote.commit != overwritten.get(remote.branch)}
+
+    def is_part_of_another(commit: str) -> bool:
+        return any(snapshot.contains(other, commit) for other in commits - {commit})
+
+    # If one branch is built on another, both may be squashed into one commit. So only the upper branch counts.
+    return {commit for commit in commits if not is_part_of_another(commit)}
+
+
+def _is_pushed(snapshot: Branches, local_tip: str, pushed_commits: Collection[str], covered: Covered) -> bool:
+    """Return true if one of the ``pushed_commits`` contains ``local_tip``, or equals it in all claimed files."""
+    for pushed in pushed_commits:
+        if snapshot.contains(pushed, local_tip):
+            return True
+        differing_paths = [file.path for file in snapshot.diff(pushed, local_tip)]
+        if not covered(differing_paths):
+            return True
+    return False
+
+
+def _files_of(snapshot: Branches, remote_commits: Iterable[_RemoteCommit]) -> set[ReportedFile]:
+    """Return the unmerged claimed files of some commits, each with the digest (a hash) of its unmerged patch."""
+    files = set()
+    for remote in remote_commits:
+        unmerged = remote.unmerged
+        digests = snapshot.digests(unmerged.fork, remote.commit, frozenset(unmerged.files))
+        for path, mode, oid in snapshot.diff(unmerged.base.commit, remote.commit):
+            if path in unmerged.files:
+                files.add(ReportedFile(to_wire(path), mode, oid, digests.get(path, "")))
+    return files
 
 
 def _in_order(files: set[ReportedFile]) -> tuple[ReportedFile, ...]:
@@ -117,18 +152,21 @@ def of_all_clones(reports: Sequence[WorkReport]) -> WorkReport:
     """
     with_work = [report for report in reports if report.files or report.has_further_work]
     with_base = [report for report in reports if report.base]
-    first = (with_work or with_base or reports)[0]
+    candidates = with_work or with_base or reports
+    main_report = candidates[0]
     branches = [*(report.branches or ()) for report in reports]
     return replace(
-        first,
+        main_report,
         files=_in_order({*report.files for report in reports}),
-        has_further_work=first.has_further_work or len(with_work) > 1,
+        has_further_work=main_report.has_further_work or len(with_work) > 1,
         branches=tuple(dict.fromkeys(branches)),
         other_files=_in_order({*report.other_files for report in reports}),
     )
 
 
-def proves_merge(report: WorkReport, now: Branches) -> bool:
-    """Return true if the fetched base has received all of the reported work."""
-    bases = now.targets([report.base])
-    return any(arrival.merged(git.offline(now.common_dir), [report], {report.base: base.commit}) for base in bases)
+def proves_merge(report: WorkReport, snapshot: Branches) -> bool:
+    """Return true if the base, as a clone last fetched it, has received all of the reported work."""
+    for base in snapshot.base_refs([report.base]):
+        if arrival.merged(git.offline(snapshot.common_dir), [report], {report.base: base.commit}):
+            return True
+    return False

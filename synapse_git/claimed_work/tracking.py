@@ -1,17 +1,19 @@
-"""Track the commits that a claim protects in one repository, and tell which of them the base lacks.
+"""Track the commits that a claim protects in one repository, and tell which are not merged yet. Start at `survey`.
 
-The "base" is the long-lived branch, such as main, that a branch will be merged into. A claim's "work" is what anybody
-commits under its paths: on the branch on which it was taken, on the local branches that are built on that work, and
-where its holder commits afterwards. Her other branches are only noted as her pushes. Start reading at `survey`.
+Ana claims ``src/``, and so becomes the claim's "holder". The claim's "work" is what anybody then commits in ``src/``:
 
-A merged branch looks just like a new one, and it is often deleted. So `Work` remembers each branch as it was when it
-last had unmerged work. A merge is proved by `merged_branches`, as for `tidy`. Paths are spelled as in Git. Functions
-may raise `CheckoutError`.
+- on the branch on which she took the claim;
+- on the local branches that are built on that work;
+- on any other branch on which she commits afterwards.
+
+The "base" of a branch is the long-lived branch, such as main, that it will be merged into. A merged branch looks just
+like a new one, and it is often deleted. So `Work` remembers each branch as it was when it last had unmerged work.
+
+Paths are spelled as in Git. Functions may raise `CheckoutError`.
 """
 
 from collections.abc import Callable, Collection
 from functools import cache, cached_property, partial
-from itertools import islice
 from typing import NamedTuple
 
 import msgspec
@@ -42,14 +44,14 @@ from synapse_git.repo.remotes import RemoteBranch
 # Returns those of the given files that a claim covers.
 Covered = Callable[[Collection[str]], set[str]]
 
-# At a grant, only this many of the latest pushed branches that change claimed files are compared with their bases.
+# `earlier_pushes` returns at most this many of the latest pushes.
 _MAX_EARLIER_PUSHES = 16
 
 
 class BranchWork(msgspec.Struct, frozen=True):
-    """The commits ``fork..tip`` of a branch, which its base lacked, and its claimed ``files``.
+    """The commits ``fork..tip`` of a branch, which its base lacked, and the claimed ``files`` that it has changed.
 
-    ``bases`` has several names if the base could be any of them.
+    ``bases`` names the base. It has several names if the base could be any of them. ``fork`` may be unknown ('').
     """
 
     bases: tuple[str, ...]
@@ -67,19 +69,21 @@ class Push(msgspec.Struct, frozen=True):
 
 
 class Work(msgspec.Struct):
-    """What the hub remembers of one claim in one repository. Refs have their full names.
+    """What is remembered of one claim in one repository. It is stored on disk. Refs have their full names.
 
     Attributes:
         git_dirs: the checkouts in which the claim was taken, or in which its holder has changed its files.
-        granted_on: the ref that was checked out at the grant.
-        branches: the holder's local branches and detached HEADs, each with the ref that it was pushed to, or ''.
+        granted_on: the ref that was checked out when the claim was granted.
+        branches: the tracked local branches and detached HEADs, each with the ref that it was pushed to, or ''.
         changes: the work on each of those local and pushed refs.
-        older_stashes: the stash entries from before the grant.
-        older_tips: the tips of the other local branches at the grant.
+        older_stashes: the stash entries from before the claim.
+        older_tips: the tips of the other local branches when the claim was granted.
         surveyed: those ``git_dirs`` that `survey` has seen.
         pushes: the holder's latest push of claimed files to each remote branch, by its name there.
-        has_further_work: what the last report said of this repository. It is read once the repository is gone.
-        drops_deleted: unmerged work that no branch has any more counts as given up, as for lockable files.
+        has_further_work: the last report on this repository did not list all of the work, as when some was unpushed.
+            This is needed once the repository is deleted.
+        drops_deleted: deleting the last branch that has some unmerged work gives that work up. This is set for a claim
+            on files with Git's ``lockable`` attribute.
     """
 
     git_dirs: set[str] = set()
@@ -103,116 +107,187 @@ class Unmerged(NamedTuple):
 
 
 class Survey(NamedTuple):
-    """The claimed files that the work has ``changed``, those of them that are ``unmerged``, and each ref's part."""
+    """The result of `survey`.
+
+    Attributes:
+        changed: the claimed files that the work has changed.
+        unmerged: those of them that are not merged yet.
+        by_ref: for each ref with work, what its base lacks, or None if it has no base.
+    """
 
     changed: set[str]
     unmerged: set[str]
     by_ref: dict[str, Unmerged | None]
 
 
+class TipElsewhere(NamedTuple):
+    """The ``tip`` of a branch with work of the same claim, in the clone at ``common_dir``."""
+
+    common_dir: str
+    tip: str
+
+
+class _LoggedPush(NamedTuple):
+    """A push of ``commit``, from the reflog of the remote-tracking ``ref``."""
+
+    ref: str
+    commit: str
+
+
+class _UnmergedPart(NamedTuple):
+    """A branch's ``last_merged`` commit, and all ``files`` of the branch that its base lacks, claimed or not."""
+
+    last_merged: str
+    files: set[str]
+
+
 class Branches:
-    """A repository's branches at one moment. All claims share its cached answers."""
+    """A snapshot of a repository's branches. All claims share its cached answers.
+
+    Attributes:
+        mainlines: has all refs, and knows which branches are long-lived.
+        heads: what each checkout has checked out, by its git dir.
+        diff: ``diff(old, new)`` lists the files that differ between two commits, as ``new`` has them.
+        contains: ``contains(tip, commit)`` is true if ``commit`` is ``tip`` or one of its ancestors.
+        has_changes: ``has_changes(tip, commit)`` is also true if ``tip`` has got the changes by a squash or a rebase.
+    """
 
     def __init__(self, here: Checkout) -> None:
         self.common_dir = here.common_dir
-        self.known = bases.read(here.common_dir)
-        self.lines = self.known.mainlines
+        self._bases = bases.read(here.common_dir)
+        self.mainlines = self._bases.mainlines
         self.is_in_team = here.project() is not None
         self.heads = {git_dir: head_of(git_dir) for git_dir in all_git_dirs(here.common_dir)}
         self.diff = cache(partial(file_versions.changed, git.offline(here.common_dir)))
         self.contains = cache(partial(ancestry.contains, here.common_dir, if_missing=False))
         self.has_changes = cache(partial(merged_branches.has_changes_of, here.common_dir))
         self.digests = cache(self._find_digests)
-        self._lacking = cache(self._find_lacking)
-        self._pushes = cache(partial(reflogs.pushes, here.common_dir))
-        self._fetched = cache(partial(prefetches.tip, self.lines))
-        self._newest = cache(partial(prefetches.newest, self.lines))
-        self._teams_remotes = team_remotes.names(here, self.lines)
+        self._unmerged_part = cache(self._find_unmerged_part)
+        self._last_fetched = cache(partial(prefetches.tip, self.mainlines))
+        self._with_prefetch = cache(partial(prefetches.newest, self.mainlines))
+        self._teams_remotes = team_remotes.names(here, self.mainlines)
 
     def tip(self, ref: str) -> str:
         """Return the commit of a branch or a detached HEAD, or '' if it is gone."""
-        if ref in self.lines.refs:
-            return self.lines.refs[ref].commit
-        return next((refs.head(git_dir) for git_dir, head in self.heads.items() if head == ref), "")
+        if ref in self.mainlines.refs:
+            return self.mainlines.refs[ref].commit
+        for git_dir, head in self.heads.items():
+            if head == ref:
+                return refs.head(git_dir)
+        return ""
 
-    def targets(self, names: Collection[str], ref: str = "") -> list[Ref]:
-        """List the refs of the bases ``names`` in which the work of ``ref`` counts as merged.
+    def is_long_lived(self, ref: str) -> bool:
+        return bool(self.mainlines.of_ref(ref))
 
-        A remote-tracking ref has the commit of the last fetch, which may be a prefetch.
+    def base_names(self, ref: str, tip: str) -> tuple[str, ...]:
+        """Return the names of the branches that could be the base of ``ref``."""
+        return tuple(mainline.name for mainline in self._bases.of(ref, tip).lines)
+
+    def base_refs(self, names: Collection[str], own_ref: str = "") -> list[Ref]:
+        """List the refs of the bases ``names`` in which the work of ``own_ref`` counts as merged.
+
+        A remote-tracking ref has the commit of the last fetch, which may be a prefetch by ``git maintenance``.
         """
         if self.is_in_team:
-            branches = (RemoteBranch(remote, name) for name in names for remote in self._teams_remotes[:1])
-            return [*filter(None, map(self._fetched, branches))]
-        lines = (line for name in names if (line := self.lines.by_name.get(name)))
-        return [self._newest(target) for line in lines for target in line.refs if target.name != ref]
+            return self._on_teams_remote(names)
+        found: list[Ref] = []
+        for name in names:
+            if mainline := self.mainlines.by_name.get(name):
+                found += [self._with_prefetch(ref) for ref in mainline.refs if ref.name != own_ref]
+        return found
 
-    def bases_of(self, ref: str, tip: str) -> tuple[str, ...]:
-        return tuple(line.name for line in self.known.of(ref, tip).lines)
+    def _on_teams_remote(self, names: Collection[str]) -> list[Ref]:
+        if not self._teams_remotes:
+            return []
+        remote = self._teams_remotes[0]
+        fetched = [self._last_fetched(RemoteBranch(remote, name)) for name in names]
+        return [ref for ref in fetched if ref]
 
-    def pushed(self, ref: str) -> str:
+    def pushed_to(self, ref: str) -> str:
         """Return the remote-tracking ref to which a local ref was pushed, or ''."""
-        if found := pushed_branches.find(self.known, ref.removeprefix(LOCAL)):
+        if found := pushed_branches.find(self._bases, ref.removeprefix(LOCAL)):
             return found.ref
         # `git push origin HEAD:other-name` sets no upstream. Only the reflog of the remote branch shows that push.
-        copies = (FETCHED + name.removeprefix(FETCHED) for name, commit in self._pushes() if commit == self.tip(ref))
-        return next((name for name in copies if not self.lines.of_ref(name)), "")
+        for push in self._logged_pushes:
+            if push.commit == self.tip(ref) and not self.is_long_lived(push.ref):
+                return push.ref
+        return ""
 
-    def own_with(self, commit: str) -> list[str]:
+    def own_refs_containing(self, commit: str) -> list[str]:
         """List the branches that contain ``commit``: the local ones, and the remote ones that this clone has pushed."""
-        pushed = {FETCHED + name.removeprefix(FETCHED) for name, _ in self._pushes()}
+        pushed_refs = {push.ref for push in self._logged_pushes}
         found = ref_lists.tips(self.common_dir, LOCAL, FETCHED, containing=[commit])
-        return [ref for ref in found if ref.startswith(LOCAL) or ref in pushed]
+        return [ref for ref in found if ref.startswith(LOCAL) or ref in pushed_refs]
 
     def unmerged(self, ref: str, change: BranchWork, covered: Covered) -> Unmerged | None:
-        """Compare the work of ``ref`` with its base. Return None if there is no base to compare with."""
+        """Compare the work of ``ref`` with the base that lacks least of it. Return None if there is no base."""
         found = []
-        for base in self.targets(change.bases, ref):
-            fork, files = self._lacking(change.fork, change.tip, base.commit)
-            found.append(Unmerged(base, fork, covered(files)))
+        for base in self.base_refs(change.bases, ref):
+            part = self._unmerged_part(change.fork, change.tip, base.commit)
+            found.append(Unmerged(base, part.last_merged, covered(part.files)))
         return min(found, key=lambda unmerged: len(unmerged.files), default=None)
 
     def push(self, source: str, name: str, old: str, new: str) -> Push:
         """Describe a push of the ref ``source`` to the remote branch ``name``."""
-        return Push((name,) if self.lines.is_long_lived(name) else self.bases_of(source, new), old, new)
+        if self.mainlines.is_long_lived(name):
+            return Push((name,), old, new)
+        return Push(self.base_names(source, new), old, new)
 
     def unmerged_push(self, push: Push, covered: Covered) -> Unmerged | None:
         """Compare a pushed commit with its base. Return None unless the base lacks claimed files of it."""
         # Git deletes the commit of a failed push some time after its branch has dropped it.
         if not git.commit_id(self.common_dir, push.new):
             return None
-        unmerged = self.unmerged("", BranchWork(push.bases, "", push.new, frozenset()), covered)
+        change = BranchWork(push.bases, fork="", tip=push.new, files=frozenset())
+        unmerged = self.unmerged("", change, covered)
         return unmerged if unmerged and unmerged.files else None
 
     @cached_property
     def last_pushes(self) -> dict[str, str]:
         """Map each remote feature branch that still exists to what this clone last pushed to it, newest first."""
         found: dict[str, str] = {}
-        for name, commit in self._pushes():
-            ref = FETCHED + name.removeprefix(FETCHED)
-            if ref in self.lines.refs and not self.lines.of_ref(ref):
+        for ref, commit in self._logged_pushes:
+            if ref in self.mainlines.refs and not self.is_long_lived(ref):
                 found.setdefault(ref, commit)
         return found
 
+    @cached_property
+    def _logged_pushes(self) -> list[_LoggedPush]:
+        """This clone's latest pushes, newest first."""
+        pushes = []
+        for name, commit in reflogs.pushes(self.common_dir):
+            full_name = name if name.startswith(FETCHED) else FETCHED + name
+            pushes.append(_LoggedPush(full_name, commit))
+        return pushes
+
     def _find_digests(self, fork: str, tip: str, paths: frozenset[str]) -> dict[str, str]:
+        """Return a hash of each path's patch from ``fork`` to ``tip``."""
+        repository = git.offline(self.common_dir)
         # `fork` may be an expression, such as ``COMMIT^``.
-        repository, span = git.offline(self.common_dir), (git.commit_id(self.common_dir, fork), tip)
+        span = (git.commit_id(self.common_dir, fork), tip)
         changes = file_changes.in_spans(repository, [span], paths)[span].values()
         return {change.after.path: digest for change, digest in file_changes.digests(repository, changes).items()}
 
-    def _find_lacking(self, fork: str, tip: str, base: str) -> tuple[str, set[str]]:
-        part = merged_branches.merged_part(self.common_dir, tip, base)
-        # The base has the very commits of the branch, but it may have reverted them since.
-        if fork and part.base == tip:
-            part = merged_branches.part_still_merged(self.common_dir, fork, tip, base)
-        last = part.last or base
-        changed = {*(file.path for file in self.diff(last, tip)), *dict(part.taken_back)}
-        return last, changed.intersection(file.path for file in self.diff(base, tip))
+    def _find_unmerged_part(self, fork: str, tip: str, base: str) -> _UnmergedPart:
+        merged = merged_branches.merged_part(self.common_dir, tip, base)
+        is_ancestor_of_base = merged.base == tip
+        if fork and is_ancestor_of_base:
+            # The base may have reverted the commits since their merge.
+            merged = merged_branches.part_still_merged(self.common_dir, fork, tip, base)
+        last_merged = merged.last or base
+        changed_since = {file.path for file in self.diff(last_merged, tip)}
+        reverted = {path for path, _ in merged.taken_back}
+        differing = {file.path for file in self.diff(base, tip)}
+        return _UnmergedPart(last_merged, (changed_since | reverted) & differing)
 
 
 def head_of(git_dir: str) -> str:
     """Return the ref of the branch that is checked out, or the name of the detached HEAD."""
     branch = refs.branch(git_dir)
     return LOCAL + branch if branch else reflogs.head_ref(refs.common_dir(git_dir), git_dir)
+
+
+# ---- what happens between two surveys ----
 
 
 def begin(git_dir: str) -> Work:
@@ -223,184 +298,287 @@ def begin(git_dir: str) -> Work:
 
 def include(work: Work, other: Work) -> None:
     """Let ``work`` also track the checkouts, branches and stash entries of ``other``, a result of `begin`."""
-    # A look may have come before the claim's first change was noted, and taken a later moment for the grant.
-    if not work.drops_deleted:
-        work.granted_on, work.older_stashes, work.drops_deleted = other.granted_on, other.older_stashes, True
+    # Only `begin` sets `drops_deleted`.
+    is_first_change = not work.drops_deleted
+    if is_first_change:
+        # A survey may already have filled in these fields, but from a later moment than the change.
+        work.granted_on = other.granted_on
+        work.older_stashes = other.older_stashes
+        work.drops_deleted = True
     work.git_dirs |= other.git_dirs
     work.branches = other.branches | work.branches
 
 
-def earlier_pushes(now: Branches, covered: Covered) -> dict[str, Push]:
-    """Return a clone's unmerged pushes of claimed files, so that the holder's earlier pull requests pass."""
-    merged = [f"^{line.published.commit}" for line in now.lines.by_name.values()]
-    commits = commit_logs.with_paths(now.common_dir, *now.last_pushes.values(), *merged) if now.last_pushes else []
-    relevant = [commit.id for commit in commits if covered(commit.paths)]
-    candidates = ref_lists.tips(now.common_dir, FETCHED, containing=relevant) if relevant else ()
-    names = {ref: now.lines.name_of(ref) for ref in now.last_pushes if ref in candidates}
-    latest = islice(names.items(), _MAX_EARLIER_PUSHES)
-    return {name: now.push(ref, name, "", now.last_pushes[ref]) for ref, name in latest}
+def earlier_pushes(snapshot: Branches, covered: Covered) -> dict[str, Push]:
+    """Return a clone's unmerged pushes of claimed files, so that checks accept the holder's earlier pull requests."""
+    not_merged = [f"^{mainline.published.commit}" for mainline in snapshot.mainlines.by_name.values()]
+    last_pushes = snapshot.last_pushes
+    if not last_pushes:
+        return {}
+    commits = commit_logs.with_paths(snapshot.common_dir, *last_pushes.values(), *not_merged)
+    claimed_commits = [commit.id for commit in commits if covered(commit.paths)]
+    if not claimed_commits:
+        return {}
+    containing = ref_lists.tips(snapshot.common_dir, FETCHED, containing=claimed_commits)
+    pushed_refs = [ref for ref in last_pushes if ref in containing]
+    pushes = {}
+    for ref in pushed_refs[:_MAX_EARLIER_PUSHES]:
+        name = snapshot.mainlines.name_of(ref)
+        pushes[name] = snapshot.push(ref, name, old="", new=last_pushes[ref])
+    return pushes
 
 
-def _note_grant(work: Work, now: Branches, git_dir: str) -> None:
-    """Remember what the repository had before the claim."""
-    work.granted_on, work.older_stashes = now.heads[git_dir], refs.stash(now.common_dir)
-    others = (ref for ref in now.lines.refs.values() if ref.name.startswith(LOCAL) and ref.name != work.granted_on)
-    work.older_tips = {ref.name: ref.commit for ref in others}
+def note_commit(work: Work, snapshot: Branches, ref: str, commit: str, covered: Covered) -> None:
+    """Track the branch on which the holder has just made ``commit``, if that changes a claimed file."""
+    if not commit:
+        return
+    # The news of a commit may come only after the holder has left its branch, and has taken the claim on another.
+    is_older_than_claim = ref in work.older_tips and snapshot.contains(work.older_tips[ref], commit)
+    if is_older_than_claim:
+        return
+    files = covered(commit_logs.paths(snapshot.common_dir, commit, ancestors=False))
+    if not files:
+        return
+    work.branches.setdefault(ref, "")
+    _track_moved_commit(work, snapshot, ref, commit)
+    change = BranchWork(snapshot.base_names(ref, commit), fork=f"{commit}^", tip=commit, files=frozenset(files))
+    # A script may commit and merge at once, so that `survey` never sees the commit unmerged.
+    if any(snapshot.contains(base.commit, commit) for base in snapshot.base_refs(change.bases, ref)):
+        _store_change(work, snapshot, ref, change, covered)
 
 
-def _note_checkout(work: Work, now: Branches, git_dir: str, covered: Covered) -> None:
-    """Track the branch of a holder's checkout if it has unmerged commits under the claim that were made there.
+# ---- the survey ----
+
+
+def survey(work: Work, snapshot: Branches, covered: Covered, elsewhere: Collection[TipElsewhere] = ()) -> Survey:
+    """Bring ``work`` up to date, and compare each of its `Work.changes` with the base.
+
+    Work that one of the branches ``elsewhere`` contains is left to the survey of that clone.
+    """
+    _track_checkouts(work, snapshot, covered)
+    for ref in [*work.branches]:
+        _track_stacked_branches(work, snapshot, ref, covered)
+    work.pushes = {name: push for name, push in work.pushes.items() if snapshot.unmerged_push(push, covered)}
+    for ref, change in work.changes.items():
+        # Without `drops_deleted`, a deleted branch keeps its entry in `Work.changes`, so no other branch is needed.
+        if snapshot.tip(ref) or work.drops_deleted:
+            _track_moved_commit(work, snapshot, ref, change.tip)
+    _update_changes(work, snapshot, covered)
+    _forget_needless_changes(work, snapshot, covered, elsewhere)
+
+    by_ref = {ref: snapshot.unmerged(ref, change, covered) for ref, change in work.changes.items()}
+    if work.drops_deleted:
+        _forget_deleted_branches(work, snapshot, by_ref)
+    return Survey(
+        changed={*change.files for change in work.changes.values()},
+        unmerged={*_unmerged_files(change, by_ref[ref]) for ref, change in work.changes.items()},
+        by_ref=by_ref,
+    )
+
+
+def _unmerged_files(change: BranchWork, unmerged: Unmerged | None) -> Collection[str]:
+    """Return the files of ``change`` that are not merged. Without a base to compare with, that is all of them."""
+    return unmerged.files if unmerged else change.files
+
+
+def _track_checkouts(work: Work, snapshot: Branches, covered: Covered) -> None:
+    """Track the branches on which the holder works in those of her checkouts that still exist."""
+    for git_dir in sorted(work.git_dirs & snapshot.heads.keys()):
+        if not work.granted_on:
+            _record_state_before_claim(work, snapshot, git_dir)
+        ref = snapshot.heads[git_dir]
+        if ref not in work.branches and _has_work_made_in(git_dir, work, snapshot, covered):
+            work.branches[ref] = ""
+        work.surveyed.add(git_dir)
+
+
+def _record_state_before_claim(work: Work, snapshot: Branches, git_dir: str) -> None:
+    work.granted_on = snapshot.heads[git_dir]
+    work.older_stashes = refs.stash(snapshot.common_dir)
+    local_branches = [ref for ref in snapshot.mainlines.refs.values() if ref.name.startswith(LOCAL)]
+    work.older_tips = {ref.name: ref.commit for ref in local_branches if ref.name != work.granted_on}
+
+
+def _has_work_made_in(git_dir: str, work: Work, snapshot: Branches, covered: Covered) -> bool:
+    """Return true if a checkout's branch has unmerged commits under the claim that were made there.
 
     A colleague's branch that is only checked out, or built upon, is not the holder's work. Nor is an earlier branch of
     her own that she only checks out or rebases.
     """
-    ref = now.heads[git_dir]
-    if ref in work.branches or operations.is_in_series(git_dir) or not (tip := now.tip(ref)):
-        return
+    is_rebasing_or_picking = operations.is_in_series(git_dir)
+    if is_rebasing_or_picking:
+        return False
+    ref = snapshot.heads[git_dir]
+    tip = snapshot.tip(ref)
+    if not tip:
+        return False
+    # On the branch on which the claim was taken, commits from before the claim count too.
     is_taken_here = ref == work.granted_on or git_dir not in work.surveyed
-    if relevant := _unmerged_commits(now, ref, tip, covered, () if is_taken_here else work.older_tips.values()):
-        logs = reflogs.read(now.common_dir, [ref, reflogs.head_ref(now.common_dir, git_dir)])
-        moves = [*log for log in logs.values()]
-        made = [move for move in moves if move.is_new_commit and move.commit in relevant]
-        if any(is_taken_here or ref not in work.older_tips or not move.rebased_onto for move in made):
-            work.branches[ref] = ""
+    ignored_tips = () if is_taken_here else work.older_tips.values()
+    commits = _unmerged_commits(snapshot, ref, tip, covered, ignored_tips)
+    if not commits:
+        return False
+
+    logs = reflogs.read(snapshot.common_dir, [ref, reflogs.head_ref(snapshot.common_dir, git_dir)])
+    entries = [*log for log in logs.values()]
+    made_here = [entry for entry in entries if entry.is_new_commit and entry.commit in commits]
+    is_earlier_branch = not is_taken_here and ref in work.older_tips
+    if is_earlier_branch:
+        return any(not entry.rebased_onto for entry in made_here)
+    return bool(made_here)
 
 
-def _note_stacked(work: Work, now: Branches, ref: str, covered: Covered) -> None:
+def _track_stacked_branches(work: Work, snapshot: Branches, ref: str, covered: Covered) -> None:
     """Track the local branches that are built on the work of ``ref``, and that change claimed files further."""
-    tip = now.tip(ref)
-    if commits := tip and _unmerged_commits(now, ref, tip, covered):
-        for other, other_tip in ref_lists.tips(now.common_dir, LOCAL, containing=commits).items():
-            is_new = other not in work.branches and not now.lines.of_ref(other)
-            if is_new and _unmerged_commits(now, other, other_tip, covered, [tip]):
-                work.branches[other] = ""
+    tip = snapshot.tip(ref)
+    if not tip:
+        return
+    commits = _unmerged_commits(snapshot, ref, tip, covered)
+    if not commits:
+        return
+    for other, other_tip in ref_lists.tips(snapshot.common_dir, LOCAL, containing=commits).items():
+        if other in work.branches or snapshot.is_long_lived(other):
+            continue
+        if _unmerged_commits(snapshot, other, other_tip, covered, ignored_tips=[tip]):
+            work.branches[other] = ""
 
 
-def _unmerged_commits(now: Branches, ref: str, tip: str, covered: Covered, besides: Collection[str] = ()) -> set[str]:
-    """Return the commits of a branch that change claimed files, and that its base and the commits ``besides`` lack."""
-    merged = [base.commit for base in now.targets(now.bases_of(ref, tip), ref)]
-    excluded = [f"^{commit}" for commit in (*merged, *besides)]
-    commits = commit_logs.with_paths(now.common_dir, tip, *excluded, missing="skip") if merged else []
+def _unmerged_commits(
+    snapshot: Branches, ref: str, tip: str, covered: Covered, ignored_tips: Collection[str] = ()
+) -> set[str]:
+    """Return the commits of a branch that change claimed files, and that its base and the ``ignored_tips`` lack."""
+    base_tips = [base.commit for base in snapshot.base_refs(snapshot.base_names(ref, tip), ref)]
+    if not base_tips:
+        return set()
+    excluded = [f"^{commit}" for commit in (*base_tips, *ignored_tips)]
+    commits = commit_logs.with_paths(snapshot.common_dir, tip, *excluded, missing="skip")
     return {commit.id for commit in commits if covered(commit.paths)}
 
 
-def _note_moved(work: Work, now: Branches, ref: str, commit: str) -> None:
+def _track_moved_commit(work: Work, snapshot: Branches, ref: str, commit: str) -> None:
     """If ``commit`` has left ``ref``, track the branches that still have it, as after `git branch later; git reset`."""
-    tip = now.tip(ref)
-    if not tip or not now.has_changes(tip, commit):
-        for other in set(now.own_with(commit)).difference(work.branches.values()):
-            work.branches.setdefault(other, "")
-
-
-def note_commit(work: Work, now: Branches, ref: str, commit: str, covered: Covered) -> None:
-    """Track the branch on which the holder has just made ``commit``, if that changes a claimed file."""
-    # The hub may hear of a commit only after the holder has left its branch, and has taken the claim on another.
-    if ref in work.older_tips and commit and now.contains(work.older_tips[ref], commit):
+    tip = snapshot.tip(ref)
+    if tip and snapshot.has_changes(tip, commit):
         return
-    if commit and (files := covered(commit_logs.paths(now.common_dir, commit, ancestors=False))):
-        work.branches.setdefault(ref, "")
-        _note_moved(work, now, ref, commit)
-        change = BranchWork(now.bases_of(ref, commit), f"{commit}^", commit, frozenset(files))
-        # A script may commit and merge at once, so that `survey` never sees the commit unmerged.
-        if any(now.contains(base.commit, commit) for base in now.targets(change.bases, ref)):
-            _remember(work, now, ref, change, covered)
+    pushed_copies = set(work.branches.values())
+    for other in set(snapshot.own_refs_containing(commit)) - pushed_copies:
+        work.branches.setdefault(other, "")
 
 
-def survey(work: Work, now: Branches, covered: Covered, elsewhere: Collection[tuple[str, str]] = ()) -> Survey:
-    """Bring ``work`` up to date, and compare each of its `Work.changes` with the base.
-
-    ``elsewhere`` has the common dir and the tip of the work in other clones. Work that goes on there is left to them.
-    """
-    for git_dir in sorted(work.git_dirs & now.heads.keys()):
-        if not work.granted_on:
-            _note_grant(work, now, git_dir)
-        _note_checkout(work, now, git_dir, covered)
-        work.surveyed.add(git_dir)
-    for ref in [*work.branches]:
-        _note_stacked(work, now, ref, covered)
-    work.pushes = {name: push for name, push in work.pushes.items() if now.unmerged_push(push, covered)}
-    for ref, change in work.changes.items():
-        # The work of a deleted branch stays in `Work.changes`, or else goes on in the branches that have it.
-        if now.tip(ref) or work.drops_deleted:
-            _note_moved(work, now, ref, change.tip)
-    for local, pushed in work.branches.items():
-        work.branches[local] = now.pushed(local) or pushed
-        for ref in (local, work.branches[local]):
-            if tip := now.tip(ref):
-                _follow(work, now, ref, BranchWork(now.bases_of(local, tip), "", tip, frozenset()), covered)
-    for ref, change in list(work.changes.items()):
-        work.changes[ref] = change = replace(change, files=frozenset(covered(change.files)))
-        goes_on_here = (_replaces(work, now, other, ref) for other in work.changes.keys() - {ref})
-        goes_on_elsewhere = (ancestry.contains(clone, tip, change.tip, if_missing=False) for clone, tip in elsewhere)
-        if not change.files or any(goes_on_here) or any(goes_on_elsewhere):
-            del work.changes[ref]
-    by_ref = {ref: now.unmerged(ref, change, covered) for ref, change in work.changes.items()}
-    if work.drops_deleted:
-        _drop_deleted(work, now, by_ref)
-    unmerged = {*(by_ref[ref] or change).files for ref, change in work.changes.items()}
-    return Survey({*change.files for change in work.changes.values()}, unmerged, by_ref)
+def _update_changes(work: Work, snapshot: Branches, covered: Covered) -> None:
+    """Update `Work.changes` from the tip of each tracked branch, and of its pushed copy."""
+    for local, last_known_copy in work.branches.items():
+        pushed_copy = snapshot.pushed_to(local) or last_known_copy
+        work.branches[local] = pushed_copy
+        for ref in (local, pushed_copy):
+            if tip := snapshot.tip(ref):
+                current = BranchWork(snapshot.base_names(local, tip), fork="", tip=tip, files=frozenset())
+                _update_change(work, snapshot, ref, current, covered)
 
 
-def _drop_deleted(work: Work, now: Branches, by_ref: dict[str, Unmerged | None]) -> None:
-    """Remove the deleted branches with unmerged files from ``work`` and ``by_ref``."""
-    for ref, unmerged in list(by_ref.items()):
-        if not now.tip(ref) and (unmerged or work.changes[ref]).files:
-            del work.changes[ref], by_ref[ref]
-
-
-def _follow(work: Work, now: Branches, ref: str, branch: BranchWork, covered: Covered) -> None:
+def _update_change(work: Work, snapshot: Branches, ref: str, current: BranchWork, covered: Covered) -> None:
     """Remember the unmerged work of ``ref``, or forget the work that the branch itself has dropped."""
-    unmerged, earlier = now.unmerged(ref, branch, covered), work.changes.get(ref)
-    if unmerged and unmerged.files:
-        _remember(work, now, ref, replace(branch, fork=unmerged.fork, files=frozenset(unmerged.files)), covered)
-    elif unmerged and earlier and not now.contains(unmerged.base.commit, earlier.tip):
-        # The branch has nothing left to merge. If the base lacks its earlier work, that was reset or reverted.
-        before = now.unmerged(ref, earlier, covered)
-        work.changes[ref] = replace(earlier, files=earlier.files - (before or unmerged).files)
+    unmerged = snapshot.unmerged(ref, current, covered)
+    if unmerged is None:
+        return
+    if unmerged.files:
+        change = replace(current, fork=unmerged.fork, files=frozenset(unmerged.files))
+        _store_change(work, snapshot, ref, change, covered)
+        return
+    # The branch has nothing left to merge. If the base lacks its earlier work, that was reset or reverted.
+    earlier = work.changes.get(ref)
+    if earlier and not snapshot.contains(unmerged.base.commit, earlier.tip):
+        dropped = snapshot.unmerged(ref, earlier, covered)
+        if dropped:
+            work.changes[ref] = replace(earlier, files=earlier.files - dropped.files)
 
 
-def _remember(work: Work, now: Branches, ref: str, change: BranchWork, covered: Covered) -> None:
+def _store_change(work: Work, snapshot: Branches, ref: str, change: BranchWork, covered: Covered) -> None:
     """Replace the work of ``ref``, but keep the names of its files that are merged by now."""
     earlier = work.changes.get(ref)
-    if earlier and (unmerged := now.unmerged(ref, earlier, covered)):
-        change = replace(change, files=change.files | (earlier.files - unmerged.files))
+    if earlier and (unmerged := snapshot.unmerged(ref, earlier, covered)):
+        merged_files = earlier.files - unmerged.files
+        change = replace(change, files=change.files | merged_files)
     work.changes[ref] = change
 
 
-def _replaces(work: Work, now: Branches, other: str, ref: str) -> bool:
-    """Return true if the work of ``ref`` goes on in ``other``, so that only the merge of ``other`` matters."""
+def _forget_needless_changes(
+    work: Work, snapshot: Branches, covered: Covered, elsewhere: Collection[TipElsewhere]
+) -> None:
+    """Forget the files that are no longer claimed, and the work that goes on in another branch or clone."""
+
+    def goes_on_in_other_branch(ref: str) -> bool:
+        return any(_goes_on_in(other, ref, work, snapshot) for other in work.changes.keys() - {ref})
+
+    def goes_on_in_other_clone(commit: str) -> bool:
+        return any(ancestry.contains(other.common_dir, other.tip, commit, if_missing=False) for other in elsewhere)
+
+    for ref, change in list(work.changes.items()):
+        claimed_files = frozenset(covered(change.files))
+        work.changes[ref] = replace(change, files=claimed_files)
+        if not claimed_files or goes_on_in_other_branch(ref) or goes_on_in_other_clone(change.tip):
+            del work.changes[ref]
+
+
+def _goes_on_in(other: str, ref: str, work: Work, snapshot: Branches) -> bool:
+    """Return true if the work of ``ref`` goes on in the ref ``other``, so that only the merge of ``other`` matters."""
     tip = work.changes[ref].tip
-    # A reviewer may have rebased the pushed branch, and corrected the holder's lines there.
-    if other == work.branches.get(ref):
-        return now.has_changes(work.changes[other].tip, tip)
-    # Without a team, work is done once it is merged into the local main. That need not be pushed.
-    if not now.is_in_team and now.lines.of_ref(ref):
-        return not now.lines.of_ref(other)
-    # The branch was renamed, or a detached HEAD was given a name.
-    return not now.tip(ref) and bool(now.tip(other)) and tip in earlier_tips.of_ref(now.common_dir, other)
+    is_pushed_copy = other == work.branches.get(ref)
+    if is_pushed_copy:
+        # A reviewer may have rebased the pushed branch, and corrected the holder's lines there.
+        return snapshot.has_changes(work.changes[other].tip, tip)
+    if not snapshot.is_in_team and snapshot.is_long_lived(ref):
+        # Without a team, work is done once it is merged into the local main. That need not be pushed.
+        return not snapshot.is_long_lived(other)
+    if not snapshot.tip(ref) and snapshot.tip(other):
+        # The branch may have been renamed, or a detached HEAD given a name.
+        return tip in earlier_tips.of_ref(snapshot.common_dir, other)
+    return False
 
 
-def checkouts_with(work: Work, now: Branches) -> list[str]:
+def _forget_deleted_branches(work: Work, snapshot: Branches, by_ref: dict[str, Unmerged | None]) -> None:
+    """Remove the deleted branches with unmerged files from ``work`` and ``by_ref``."""
+    for ref, unmerged in list(by_ref.items()):
+        is_deleted = not snapshot.tip(ref)
+        if is_deleted and _unmerged_files(work.changes[ref], unmerged):
+            del work.changes[ref], by_ref[ref]
+
+
+# ---- work that is on no branch ----
+
+
+def checkouts_with(work: Work, snapshot: Branches) -> list[str]:
     """List the git dirs of the checkouts whose uncommitted changes count as the claim's work."""
-    return [git_dir for git_dir, ref in now.heads.items() if git_dir in work.git_dirs or ref in work.branches]
+    return [git_dir for git_dir, ref in snapshot.heads.items() if git_dir in work.git_dirs or ref in work.branches]
 
 
-def put_aside(work: Work, now: Branches, covered: Covered) -> set[str]:
+def put_aside(work: Work, snapshot: Branches, covered: Covered) -> set[str]:
     """Return the claimed files whose changes may be in neither a branch nor a checkout for the moment.
 
-    Those are stashed after the grant, as is usual before a pull, or they are being rebased.
+    Those were stashed under the claim, as is usual before a pull, or they are being rebased.
     """
-    files = set[str]()
-    # The holder has only pushed from this clone, so its stash is not about the claim.
     if not work.granted_on:
-        return files
-    git_dirs = checkouts_with(work, now)
-    if any(map(operations.is_in_series, git_dirs)):
-        files.update(*(change.files for change in work.changes.values()))
-    stashed = set(refs.stash(now.common_dir)).difference(work.older_stashes)
+        # The holder has only pushed from this clone, so its stash is not about the claim.
+        return set()
+    files = set[str]()
+    git_dirs = checkouts_with(work, snapshot)
+    is_rebasing_or_picking = any(map(operations.is_in_series, git_dirs))
+    if is_rebasing_or_picking:
+        for change in work.changes.values():
+            files.update(change.files)
+    stashes = set(refs.stash(snapshot.common_dir)).difference(work.older_stashes)
     # What `--autostash` has put aside is not in the stash's list.
-    for entry in stashed.union(*map(operations.autostashes, git_dirs)):
-        changed, _index, *untracked = commit_lists.parents(now.common_dir, entry, ancestors=False)[entry]
-        files.update(file.path for file in now.diff(changed, entry))
-        files.update(*(commit_logs.paths(now.common_dir, commit) for commit in untracked))
+    for git_dir in git_dirs:
+        stashes.update(operations.autostashes(git_dir))
+    for stash in stashes:
+        files.update(_stashed_files(snapshot, stash))
     return covered(files)
+
+
+def _stashed_files(snapshot: Branches, stash: str) -> set[str]:
+    # The parents of a stash entry are HEAD, the index, and perhaps a commit of the untracked files.
+    head, _index, *untracked = commit_lists.parents(snapshot.common_dir, stash, ancestors=False)[stash]
+    files = {file.path for file in snapshot.diff(head, stash)}
+    for commit in untracked:
+        files.update(commit_logs.paths(snapshot.common_dir, commit))
+    return files

@@ -1,6 +1,7 @@
 """Define what `merge_watch` knows about a claim's "work", which is what is changed under the claim's paths.
 
-A "look" is one examination of that work in Git. A "report" describes its pushed part for the other machines of a team.
+A scan examines that work in Git. A report describes its pushed part for the other machines of a team. The team's
+"owner" is the hub that grants its claims, and receives the reports. Start at `WatchedClaim`.
 """
 
 import threading
@@ -22,7 +23,7 @@ from synapse_hub.core.claim import Claim, comparable
 
 
 class BranchFiles(NamedTuple):
-    """The files that the branch ``name``, in the clone of ``here``, has yet to merge into the branch ``base``."""
+    """The file ``versions`` that a branch in the clone of ``here`` has yet to merge into the branch ``base``."""
 
     here: Checkout
     ref: str
@@ -33,7 +34,10 @@ class BranchFiles(NamedTuple):
 
 
 class BaseTip(NamedTuple):
-    """The ``commit`` of the base ``name``, which has the work on ``files``. Those are spelled as in Git in ``here``."""
+    """A ``commit`` of the base branch ``name``, such as main, into which the work on ``files`` is merged.
+
+    The files are spelled as Git spells them in the checkout ``here``.
+    """
 
     here: Checkout
     name: str
@@ -42,80 +46,122 @@ class BaseTip(NamedTuple):
 
 
 class Leaving(NamedTuple):
-    """The files that leave a claim on lockable files, spelled as the claim lists them."""
+    """The files to release from a claim on lockable files, spelled as the claim lists them.
+
+    Attributes:
+        merged: the files whose work is merged.
+        given_up: the files of which no change is left.
+        bases: where the merged files were found.
+    """
 
     merged: Collection[str] = ()
     given_up: Collection[str] = ()
     bases: Collection[BaseTip] = ()
 
 
+class HoldersChange(NamedTuple):
+    """A change of claimed files in the checkout at ``git_dir``. ``ref`` and ``commit`` are '' for a mere edit."""
+
+    git_dir: str
+    ref: str
+    commit: str
+
+
+class HoldersPushes(NamedTuple):
+    """The pushes of one ``git push`` in the clone at ``common_dir``, by the name of the remote branch."""
+
+    common_dir: str
+    by_branch: dict[str, Push]
+
+
 @dataclass
-class Watched:
-    """One claim, with its `Work` by the common dir of each repository.
+class WatchedClaim:
+    """What is known of one claim's work. A scan holds ``lock``."""
 
-    Attributes:
-        noted: what the holder has done since the last look: a git dir, and the ref and id of a commit, if any.
-        pushed: the pushes since the last look: a common dir, and the pushes by the name of the remote branch.
-        begun: where lockable files were changed since the last look.
-        scope: the claim's paths when the clones were last searched for earlier pushes.
-        stamp: what the last look depended on, such as the state of the refs. None forces a new look.
-        ends_at_merge: the claim has ``--until-merged``, or its repository has ``releaseOn merge``.
-        report, is_merged: the results of the last look.
-        leaving, on_branches: its further results for a claim on lockable files, which never ends as a whole.
-        kept_by: the unmerged branches and a few uncommitted files that the last look has found, for ``status``.
-        unfinished: all files in which the last look has found unmerged or uncommitted work.
-        proved: another machine's claim, as it was when its report proved the merge.
-        delivered: the last report that was sent to the owner, or None if that request failed.
-        request: the latest request to the hub that has granted the claim.
-    """
-
-    works: dict[str, Work] = field(default_factory=dict)
+    # By the common git dir of each clone. Only this field is stored on disk.
+    work_by_clone: dict[str, Work] = field(default_factory=dict)
     lock: threading.Lock = field(default_factory=threading.Lock)
-    noted: list[tuple[str, str, str]] = field(default_factory=list)
-    pushed: list[tuple[str, dict[str, Push]]] = field(default_factory=list)
-    begun: list[Work] = field(default_factory=list)
-    scope: object = None
-    stamp: object = None
-    looked_at: float = 0.0
+
+    # ---- queues, which hooks fill without the lock, and the next scan empties ----
+
+    new_changes: list[HoldersChange] = field(default_factory=list)
+    new_pushes: list[HoldersPushes] = field(default_factory=list)
+    new_lockable_work: list[Work] = field(default_factory=list)
+
+    # ---- the last scan ----
+
+    # What it depended on, such as the state of the refs. None forces a new scan.
+    scan_inputs: object = None
+    scanned_at: float = 0.0
+    # The claim's paths when the clones were last searched for the holder's earlier pushes.
+    searched_paths: object = None
+
+    # ---- its results ----
+
+    # The claim has `--until-merged`, or its repository has the setting `releaseOn merge`.
     ends_at_merge: bool = False
     report: WorkReport | None = None
+    # The unmerged branches and a few uncommitted files, for `status`.
     kept_by: dict[str, list[str]] | None = None
+    # All files with unmerged or uncommitted work.
     unfinished: frozenset[str] = frozenset()
+    # The whole claim can end. A claim on lockable files has the next two fields instead.
     is_merged: bool = False
     leaving: Leaving = field(default_factory=Leaving)
     on_branches: list[BranchFiles] = field(default_factory=list)
+    # Another machine's claim, as it was when its report proved the merge.
     proved: Claim | None = None
-    delivered: WorkReport | None = None
-    request: futures.Future[str] | None = None
 
-    def starts_look(self, stamp: object) -> bool:
-        """Return true if ``stamp`` calls for a new look, and drop the last proof in that case."""
-        if stamp == self.stamp:
-            return False
-        self.stamp, self.looked_at = stamp, time.time()
+    # ---- requests to the hub that has granted the claim ----
+
+    last_request: futures.Future[str] | None = None
+    # The last report that was sent, or None if it was refused.
+    delivered_report: WorkReport | None = None
+
+    def work_in(self, common_dir: str) -> Work:
+        """Return the work in a clone. Add an empty record if there is none yet."""
+        return self.work_by_clone.setdefault(common_dir, Work())
+
+    def invalidate_scan(self) -> None:
+        self.scan_inputs = None
+
+    @property
+    def is_scan_invalid(self) -> bool:
+        return self.scan_inputs is None
+
+    def begin_scan(self, inputs: object) -> None:
+        """Record what a new scan depends on, and forget what the last scan has found merged or given up."""
+        self.scan_inputs, self.scanned_at = inputs, time.time()
         self.is_merged, self.leaving = False, Leaving()
-        return True
 
-    def has_news(self, claim: Claim) -> bool:
-        """Return true if the owner, which has granted ``claim``, lacks something of the last look's report."""
-        if not self.report or claim.report in (None, self.report):
+    def wait_for_request(self, timeout_s: float) -> None:
+        if self.last_request:
+            futures.wait([self.last_request], timeout_s)
+
+    def has_unsent_report(self, claim: Claim) -> bool:
+        """Return true if the owner's copy, which is ``claim.report``, lacks something of the last scan's report."""
+        if self.report is None or claim.report is None:
+            return False
+        if self.report == claim.report:
             return False
         # An owner that runs 0.18.0 drops some fields, so its copy never becomes equal.
-        return not (self.report == self.delivered and self.report.agrees_with(claim.report))
+        owner_has_all_it_can_keep = self.report == self.delivered_report and self.report.agrees_with(claim.report)
+        return not owner_has_all_it_can_keep
 
 
 @dataclass
 class Findings:
-    """What a look has found in all repositories. Files are spelled as in claims.
+    """What a scan has found in all clones. Files are spelled as in claims.
 
     Attributes:
-        opened: the checkouts in which the work is done, or else one checkout of each repository.
+        checkouts: those in which the work is done, or else one checkout of each clone.
+        reports: one for each clone.
         branches: the branches with ``unmerged`` files.
         changed: the claimed files that the work has changed, whether merged or not.
         on_branches, bases: for a claim on lockable files, where its unmerged and its merged files are.
     """
 
-    opened: list[Checkout] = field(default_factory=list)
+    checkouts: list[Checkout] = field(default_factory=list)
     reports: list[WorkReport] = field(default_factory=list)
     branches: set[str] = field(default_factory=set)
     changed: set[str] = field(default_factory=set)
@@ -125,11 +171,12 @@ class Findings:
     bases: list[BaseTip] = field(default_factory=list)
 
 
-class Round:
+class PollCache:
     """What one poll has read, so that each repository is read once for all claims."""
 
     def __init__(self) -> None:
-        self.stamp = cache(refs.all_refs_stamp)
+        # Takes a common git dir. The result changes whenever a ref of that clone changes.
+        self.refs_stamp = cache(refs.all_refs_stamp)
         self._branches: dict[str, Branches] = {}
 
     def branches(self, here: Checkout) -> Branches:
@@ -140,6 +187,12 @@ class Round:
 
 def covered_files(claim: Claim, here: Checkout, files: Collection[str]) -> set[str]:
     """Return the ``files`` of ``here`` that are under the paths of ``claim``."""
-    scope, listed = set(claim.scope()), [*files]
-    pairs = zip(listed, comparable(claim.worktree, in_tree(listed, here)), strict=True)
-    return {file for file, spelled in pairs if not scope.isdisjoint(repo_paths.upwards(spelled))}
+    claimed_paths = set(claim.scope())
+    as_in_git = [*files]
+    as_in_claim = comparable(claim.worktree, in_tree(as_in_git, here))
+    covered = set()
+    for file, spelled in zip(as_in_git, as_in_claim, strict=True):
+        file_and_parents = repo_paths.upwards(spelled)
+        if not claimed_paths.isdisjoint(file_and_parents):
+            covered.add(file)
+    return covered

@@ -1,4 +1,4 @@
-"""Store the `Work` of this machine's claims, so that it outlasts the hub."""
+"""Store which branches and commits belong to each claim of this machine, so that a restart does not lose that."""
 
 import threading
 from contextlib import suppress
@@ -11,6 +11,8 @@ from synapse_git.repo.branch_refs import LOCAL
 from synapse_hub.core.claim import TaskKey
 
 _FORMAT = Format(version=1, max_bytes=64 << 20)
+# The file lists each claim's key, with its work by the common git dir of each clone.
+_StoredClaims = list[tuple[TaskKey, dict[str, Work]]]
 
 
 class WorkFile:
@@ -27,25 +29,30 @@ class WorkFile:
         self._saved: dict[TaskKey, object] = {}
 
     def read(self) -> dict[TaskKey, dict[str, Work]]:
-        """Return each claim's work by repository. A damaged file counts as empty."""
+        """Return each claim's work by clone. A damaged file counts as empty."""
         stored = []
         with suppress(NewerFile, msgspec.ValidationError):
-            stored = msgspec.convert(_FORMAT.read(self._path).get("claims", []), list[tuple[TaskKey, dict[str, Work]]])
-        for key, works in stored:
-            self._note(key, works)
+            document = _FORMAT.read(self._path)
+            stored = msgspec.convert(document.get("claims", []), _StoredClaims)
+        for key, work_by_clone in stored:
+            self._set_in_memory(key, work_by_clone)
         return dict(stored)
 
-    def put(self, key: TaskKey, works: dict[str, Work]) -> None:
-        """Save a claim's work, or forget the claim if ``works`` is empty. A full disk does not stop the proofs."""
+    def put(self, key: TaskKey, work_by_clone: dict[str, Work]) -> None:
+        """Save a claim's work, or forget the claim if it has none. A failure to write is ignored."""
         with self._lock, suppress(NewerFile, OSError):
             before = self._saved.get(key)
-            self._note(key, works)
+            self._set_in_memory(key, work_by_clone)
             if before != self._saved.get(key):
                 _FORMAT.write(self._path, {"claims": [*self._saved.items()]})
 
-    def _note(self, key: TaskKey, works: dict[str, Work]) -> None:
-        refs = (*(work.granted_on, *work.branches) for work in works.values())
+    def _set_in_memory(self, key: TaskKey, work_by_clone: dict[str, Work]) -> None:
+        if not work_by_clone:
+            self._saved.pop(key, None)
+            self.branches.pop(key, None)
+            return
+        refs = []
+        for work in work_by_clone.values():
+            refs += [work.granted_on, *work.branches]
         self.branches[key] = {ref.removeprefix(LOCAL) for ref in refs if ref.startswith(LOCAL)}
-        self._saved[key] = msgspec.to_builtins(works)
-        if not works:
-            del self._saved[key], self.branches[key]
+        self._saved[key] = msgspec.to_builtins(work_by_clone)

@@ -1,6 +1,8 @@
 """Tell the hub that grants a claim about the work under it: its report, its renames, and its merge.
 
-The functions work on a team's owner, on a member, and without a team. Call them on the event loop. None retries.
+In a team, that hub is called the owner, and the other hubs forward their commands to it. The functions work on any hub,
+also without a team. Call them on the event loop. None retries.
+
 Those with a result return '' on success, and otherwise the reason of the refusal, such as STALE_EPOCH.
 """
 
@@ -24,8 +26,8 @@ from synapse_hub.core.events import made_from
 from synapse_hub.core.refusals import Refusal
 from synapse_hub.service.services import Services
 
-# The name under which a hub ends another machine's claim.
-_PROVER = "merge-check"
+# The agent in whose name a hub ends another machine's claim.
+_MERGE_CHECK_AGENT = "merge-check"
 
 
 async def send_report(services: Services, claim: Claim, report: WorkReport) -> str:
@@ -35,12 +37,13 @@ async def send_report(services: Services, claim: Claim, report: WorkReport) -> s
     """
     if claim.report is None:
         return ""
-    refusal = await _submit(services, made_from(claim, ReportWork, agent=claim.owner, report=report.shortened()))
+    command = made_from(claim, ReportWork, agent=claim.owner, report=report.shortened())
+    refusal = await _submit(services, command)
     return refusal.reason if refusal else ""
 
 
 async def take(services: Services, command: TakeClaim) -> str:
-    """Take or widen a shared claim for a change in the checkout ``command.origin``."""
+    """Take or widen a claim that applies to all checkouts, for a change in the checkout ``command.origin``."""
     if refusal := await _submit(services, command):
         return refusal.reason
     await services.claims.note_taken((command.namespace, command.task_id), command.origin, command.paths or ())
@@ -49,7 +52,8 @@ async def take(services: Services, command: TakeClaim) -> str:
 
 async def give_up(services: Services, claim: Claim, paths: Collection[str]) -> str:
     """Release some ``paths`` of a claim of this machine, whose changes were discarded."""
-    refusal = await _submit(services, made_from(claim, ReleaseClaim, agent=claim.owner, paths=tuple(sorted(paths))))
+    command = made_from(claim, ReleaseClaim, agent=claim.owner, paths=tuple(sorted(paths)))
+    refusal = await _submit(services, command)
     await services.claims.refresh()
     return refusal.reason if refusal else ""
 
@@ -59,27 +63,36 @@ async def end_as_merged(services: Services, claim: Claim, paths: Collection[str]
 
     For another machine's claim, the proof must rest on ``claim.report``. The owner refuses if that has changed.
     """
-    # A member's state has only its own claims, whereas the owner's has those of all machines.
-    names = services.team.names
-    is_own = claim.key in services.claims.state().claims and names.host(claim.owner) == names.me
-    command = made_from(claim, EndMerged, agent=claim.owner if is_own else _PROVER, paths=tuple(sorted(paths)) or None)
+    agent = claim.owner if _is_held_on_this_machine(services, claim) else _MERGE_CHECK_AGENT
+    command = made_from(claim, EndMerged, agent=agent, paths=tuple(sorted(paths)) or None)
     refusal = await _submit(services, command)
     await services.claims.refresh()
     return refusal.reason if refusal else ""
 
 
+def _is_held_on_this_machine(services: Services, claim: Claim) -> bool:
+    # A member's state has only its own claims, whereas the owner's has those of all machines.
+    names = services.team.names
+    return claim.key in services.claims.state().claims and names.host(claim.owner) == names.me
+
+
 async def add_renamed(services: Services, claim: Claim, paths: Collection[str], worktree: str) -> None:
     """Add the names that a commit in ``worktree`` has given to claimed files. If that fails, tell the holder."""
-    why = "it belongs to a run"
-    if not claim.process:
-        command = made_from(claim, FollowRename, agent=claim.owner, epoch=None, paths=tuple(paths))
-        refusal = await _submit(services, command)
-        if refusal is None:
-            # The paths of `claim --shared` belong to no worktree.
-            await services.claims.note_taken(claim.key, worktree if services.claims.taken_in(claim) else "", paths)
-            return
-        why = refusal.detail
-    text = notices.unclaimed_rename(services.hub.state, claim, paths_to_wire(sorted(paths)), why)
+    if claim.process:
+        await _tell_of_unclaimed_rename(services, claim, paths, "it belongs to a run")
+        return
+    command = made_from(claim, FollowRename, agent=claim.owner, epoch=None, paths=tuple(paths))
+    refusal = await _submit(services, command)
+    if refusal is not None:
+        await _tell_of_unclaimed_rename(services, claim, paths, refusal.detail)
+        return
+    # The paths of `claim --shared` belong to no worktree.
+    taken_in = worktree if services.claims.taken_in(claim) else ""
+    await services.claims.note_taken(claim.key, taken_in, paths)
+
+
+async def _tell_of_unclaimed_rename(services: Services, claim: Claim, paths: Collection[str], reason: str) -> None:
+    text = notices.unclaimed_rename(services.hub.state, claim, paths_to_wire(sorted(paths)), reason)
     await services.transact(SendMessage(agent=HUB_AGENT, to=claim.owner, body=text))
 
 
