@@ -19,7 +19,7 @@ from synapse_git.repo.branch_refs import FETCHED, Ref
 
 
 class _RemoteCommit(NamedTuple):
-    """A ``commit`` that a ``branch`` on the remote has, or is about to get, and what its base lacks of it."""
+    """The ``commit`` that a ``branch`` on the remote has, or is about to get, with its ``unmerged`` claimed files."""
 
     branch: str
     commit: str
@@ -37,7 +37,8 @@ def write(work: Work, snapshot: Branches, by_ref: Mapping[str, Unmerged | None],
     """
     unmerged_refs = {ref: unmerged for ref, unmerged in by_ref.items() if unmerged and unmerged.files}
     local_tips = {work.changes[ref].tip for ref in unmerged_refs if not _is_remote_tracking(ref)}
-    on_remote = _work_on_remote(work, snapshot, unmerged_refs)
+    # Two sources say what the remote has: the remote-tracking refs, and the `pre-push` hook's record of pushes.
+    from_refs = _work_on_remote(work, snapshot, unmerged_refs)
     pushes = _unmerged_pushes(work, snapshot, covered)
 
     bases = [unmerged.base for unmerged in unmerged_refs.values()]
@@ -47,17 +48,19 @@ def write(work: Work, snapshot: Branches, by_ref: Mapping[str, Unmerged | None],
 
     # Ana may also push claimed files on a branch that is no part of this work, such as an older pull request.
     pushes_of_work = [push for push in pushes if push.commit in local_tips]
-    must_merge = _commits_to_merge(work, snapshot, on_remote, pushes_of_work)
+    must_merge = _commits_to_merge(work, snapshot, from_refs, pushes_of_work)
 
-    # A report names one base, so nobody else can prove the merge of work that is meant for two, or for none.
+    # Other machines end the claim when the reported base has the reported files. In these three cases there is more
+    # work than the report describes, so they must not.
     has_several_bases = len(set(bases)) > 1
     has_work_without_base = None in by_ref.values()
     has_unpushed_work = not all(_is_pushed(snapshot, tip, must_merge, covered) for tip in local_tips)
 
     # A push that has succeeded is in both lists. The dict keeps it once.
     by_branch = {}
-    for remote in on_remote + pushes:
-        by_branch[ReportedBranch(remote.branch, remote.commit, is_work=remote.commit in must_merge)] = remote
+    for remote in from_refs + pushes:
+        reported = ReportedBranch(remote.branch, remote.commit, is_work=remote.commit in must_merge)
+        by_branch[reported] = remote
     files = _files_of(snapshot, [remote for branch, remote in by_branch.items() if branch.is_work])
     other_files = _files_of(snapshot, [remote for branch, remote in by_branch.items() if not branch.is_work])
 
@@ -103,13 +106,13 @@ def _likely_base(work: Work, snapshot: Branches, pushes: Sequence[_RemoteCommit]
 
 
 def _commits_to_merge(
-    work: Work, snapshot: Branches, on_remote: list[_RemoteCommit], pushes: list[_RemoteCommit]
+    work: Work, snapshot: Branches, from_refs: list[_RemoteCommit], pushes: list[_RemoteCommit]
 ) -> set[str]:
     """Return the pushed commits that must be merged before the claim ends."""
     # If Ana is pushing a new version of a branch, only that version must be merged. The report still lists the version
     # that she overwrites, so that checks accept it as hers if the push fails.
     overwritten = {push.branch: work.pushes[push.branch].old for push in pushes}
-    commits = {remote.commit for remote in on_remote + pushes if remote.commit != overwritten.get(remote.branch)}
+    commits = {remote.commit for remote in from_refs + pushes if remote.commit != overwritten.get(remote.branch)}
 
     def is_part_of_another(commit: str) -> bool:
         return any(snapshot.contains(other, commit) for other in commits - {commit})

@@ -4,6 +4,10 @@ Git cannot merge two changes of a picture, so a project gives such files Git's a
 takes a "lockable claim". That is an ordinary claim for the whole project, which `merge_watch` ends once the change is
 merged. Each checkout and branch has its own. A file that cannot be claimed at once stays on a `Waitlist`.
 
+`MergeWatch` runs in another thread, and frees each claimed file in which it finds no change. Two calls keep it from
+freeing a file too early. Before a request, `expect` holds the file until `stop_expecting`, or for ten minutes at most.
+After a grant, `note_work` says in which checkout and on which branch the change is.
+
 A "namespace" is a project's name. In a team, the hub of one machine grants all claims, and is called the "owner".
 Paths are in the form that claims use: relative to the outermost superproject, and case-folded where case is ignored.
 """
@@ -77,7 +81,6 @@ class LockableClaims:
         Return warnings for the author. If a colleague holds a file, this raises nothing: the guard's usual check of
         claims refuses the change.
         """
-        # `MergeWatch` frees a claimed file in which it finds no change, unless it was told to expect one.
         self._merges.expect(here.namespace(create=True), paths)
         waitlist = self.postpone(here, paths)
 
@@ -101,7 +104,8 @@ class LockableClaims:
         checked_out_ref = work.granted_on
         # `prefix` is the path of a submodule in its superproject.
         identity = repr((here.tree(), here.prefix, checked_out_ref))
-        return self.postponed.add(Waitlist(identity, here.root, namespace, work, waiting=dict.fromkeys(paths, "")))
+        covered_by_no_task = dict.fromkeys(paths, "")
+        return self.postponed.add(Waitlist(identity, here.root, namespace, work, waiting=covered_by_no_task))
 
     def retry(self) -> None:
         """Claim the postponed files that can be claimed by now. Call this in a new thread each time."""
@@ -154,7 +158,8 @@ class LockableClaims:
         # A hub that has just started does not know the team's claims yet.
         self._loop.wait(services.peer_feeds.wait_for_feeds(namespace))
         remote_owner = services.team.resolve(namespace).remote_owner
-        owner_frees_single_files = skew.knows_partial_release(services.team.versions.get(remote_owner))
+        owners_release = services.team.versions.get(remote_owner)  # None if this hub is the owner
+        owner_frees_single_files = skew.knows_partial_release(owners_release)
         owner_is_unreachable = bool(remote_owner) and services.forwarder.contact.is_away(remote_owner)
         over_limit: list[str] = []
         if not owner_frees_single_files:
@@ -164,6 +169,7 @@ class LockableClaims:
             unclaimed = self._renew_existing(here, waitlist, paths)
             claimable = self._claimable_now(here, waitlist, unclaimed)
             over_limit = self._claim_in_batches(here, waitlist, sorted(claimable))
+        # Before an edit, the file has no change yet, so it must stay expected.
         if not is_before_edit:
             self._merges.stop_expecting(namespace, paths)
         waitlist.remove(over_limit)
@@ -268,7 +274,7 @@ class LockableClaims:
         """
         # The refusal names only ten files, so get the owner's current claims.
         self._loop.wait(owner_sync.catch_up(self._services, waitlist.namespace))
-        # The user may just have pulled the colleague's merge. This poll then ends that claim, and its files stay.
+        # The user may just have pulled the colleague's merge. This poll then ends her claim, so `retry` gets its files.
         self._merges.poll(waitlist.namespace)
         for claim in self._services.claims.of_all_machines(waitlist.namespace):
             if _is_from_other_machine(claim) and not claim.revoked:
@@ -293,8 +299,9 @@ def _is_from_other_machine(claim: Claim) -> bool:
 def _is_explicit_claim_for(here: Checkout, claim: Claim) -> bool:
     """Return true for a claim that somebody on this machine has asked for, and that protects changes in ``here``."""
     was_taken_here = here.tree() in (claim.worktree, claim.origin)
-    # The claim of a coding agent's session does not wait for the merge of what others change in another checkout.
-    protects_this_checkout = was_taken_here or not agent_names.is_session(claim.owner)
+    # A person's claim protects her work in all her checkouts. An agent's claim protects it only where it was taken.
+    is_persons_claim = not agent_names.is_session(claim.owner)
+    protects_this_checkout = was_taken_here or is_persons_claim
     was_asked_for = claim.kind is ClaimKind.EXPLICIT and not claim.is_lockable
     return was_asked_for and protects_this_checkout and not _is_from_other_machine(claim)
 
