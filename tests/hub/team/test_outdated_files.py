@@ -108,13 +108,15 @@ def test_a_merge_under_an_ordinary_claim_is_recorded_too(people):
     assert SimulatedAgent.started(ana).append("src/a.py").ok
 
 
-def test_a_save_while_the_owner_is_away_is_checked_when_it_is_back(people):
+@pytest.mark.parametrize("afterwards", ["true", "git switch -qc logo"])
+def test_a_save_while_the_owner_is_away_is_checked_when_it_is_back(people, afterwards):
     ana, bob = people
     merge(ana, ana, CHANGE)
     settle(bob)
     ana.stop_hub()
     bob.write("src/a.py")
     assert bob.alerts() == []
+    bob.sh(afterwards)
     settle(ana)
     (item,) = until(bob.alerts)
     assert item["text"] == "changed here, but origin/main has a newer version: src/a.py"

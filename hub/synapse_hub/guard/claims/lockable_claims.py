@@ -28,6 +28,7 @@ from synapse_git.base.claim_kinds import LOCKABLE_PREFIX, ClaimKind
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, HUB_AGENT, MAX_DECLARED_PATHS
 from synapse_git.base.errors import SynapseError
 from synapse_git.claimed_work import tracking
+from synapse_git.repo import uncommitted
 from synapse_git.repo.branch_refs import LOCAL
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
@@ -142,9 +143,8 @@ class LockableClaims:
         unmerged = self._merges.files_with_work(here, waitlist.work, claimable)
         waitlist.remove(claimable - unmerged)
         # If the owner was unreachable at the change, or Git was writing, nobody has checked for newer versions yet.
-        # That check compares HEAD, so it says nothing about a change on another branch.
-        if tracking.head_of(here.git_dir) == waitlist.work.granted_on:
-            self._outdated.check_save(here, to_git_paths(here, unmerged))
+        # That check compares HEAD, so it says nothing about a change that was left on another branch.
+        self._outdated.check_save(here, _changed_in_checkout(here, waitlist.work, unmerged))
         self._merges.expect(waitlist.namespace, unmerged)
         for warning in self._try_to_claim(here, waitlist, unmerged, is_before_edit=False):
             self.tell_user(warning)
@@ -290,6 +290,15 @@ def to_git_paths(here: Checkout, paths: Collection[str]) -> list[str]:
     """Convert ``paths`` from the form that claims use to Git's: relative to ``here``, and in their real case."""
     in_real_case = Spelling(here).all(paths)
     return [path.removeprefix(f"{here.prefix}/") for path in in_real_case]
+
+
+def _changed_in_checkout(here: Checkout, work: tracking.Work, paths: Collection[str]) -> list[str]:
+    """Return, as Git's paths, those ``paths`` whose change the checkout has now. It may have switched branches."""
+    git_paths = to_git_paths(here, paths)
+    is_on_branch_with_work = tracking.head_of(here.git_dir) in work.branches
+    if is_on_branch_with_work:
+        return git_paths
+    return sorted(set(git_paths).intersection(uncommitted.changed_files(here.root)))
 
 
 def _is_from_other_machine(claim: Claim) -> bool:
