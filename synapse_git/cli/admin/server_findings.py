@@ -24,8 +24,8 @@ def find(context: Context) -> Iterator[Diagnosis]:
 
 
 def _pre_receive_hooks(context: Context) -> list[Path]:
-    repository = git.Access(context.env, ("-C", context.directory))
     try:
+        repository = git.Access(context.env, ("-C", context.directory))
         folder = Path(git.output(repository, "rev-parse", "--path-format=absolute", "--git-path", "hooks"))
     except CheckoutError:
         return []

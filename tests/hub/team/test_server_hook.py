@@ -72,6 +72,11 @@ def test_doctor_names_the_servers_hook_and_fails_if_it_cannot_run(site):
     assert report.code == 1 and "chmod +x" in report.text
 
 
+def test_doctor_looks_for_no_hook_in_a_deleted_directory(box):
+    report = box.run("sh", "-c", "mkdir gone && cd gone && rmdir ../gone && synapse-git doctor")
+    assert "no repository is protected" in report.text
+
+
 def test_a_claimed_file_is_refused_until_the_printed_release_has_run(site):
     assert_passes(push(site.outsider, "src/b.py"))
     assert_passes(push(site.outsider, "src/a.py", "heads/topic"))
