@@ -126,6 +126,7 @@ class Narrator:
         was_revoked = key in self._revoked
         if event["kind"] == "claim_revoked":
             self._revoked.add(key)
+            self._runs.pop(key, None)
         elif event["kind"] in ("claim_granted", "claim_released", "lease_expired"):
             self._revoked.discard(key)
         return was_revoked and event["kind"] in ("claim_released", "lease_expired")
