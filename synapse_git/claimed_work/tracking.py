@@ -186,7 +186,7 @@ class Branches:
     def base_refs(self, names: Collection[str], own_ref: str = "") -> list[Ref]:
         """List the refs of the bases ``names`` in which the work of ``own_ref`` counts as merged.
 
-        A remote-tracking ref has the commit of the last fetch, which may be a prefetch by ``git maintenance``.
+        A remote-tracking ref has the commit of the last fetch, which may be our own (see `prefetches`).
         """
         if self.is_in_team:
             return self._on_teams_remote(names)
