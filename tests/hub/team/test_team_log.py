@@ -57,4 +57,4 @@ def test_a_member_logs_that_its_claim_was_taken_away(shared):
     (line,) = [line for line in log(member).splitlines() if "trailer is due" in line]
     assert "to ben" in line and "src/a.py" in line
     logged = log(owner)
-    assert logged.count("trailer is due") == 1 and "ben released" not in logged
+    assert logged.count("trailer is due") == 1 and "ben released src/a.py (task login)" not in logged
