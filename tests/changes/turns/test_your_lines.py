@@ -45,7 +45,12 @@ def test_a_user_line_committed_and_then_dropped_is_reported_as_lost(box, repo, r
     clone.turn(*LOSSES[route])
     assert "MINE" not in (repo / "long").read_text()
     assert len(clone.needs("loss")) == 1
-    clone.sh(printed_recover(box.synapse("status").out) + " --force")
+    # If main has replaced the line, it cannot be merged back, and the advice is to write its version beside the file.
+    advice = printed_recover(box.synapse("status").out)
+    clone.sh(advice)
+    assert any("MINE" in path.read_text() for path in repo.glob("long*"))
+    if advice.endswith(" --beside"):
+        clone.sh(advice.replace("--beside", "--force"))
     assert "MINE" in (repo / "long").read_text() and clone.needs("loss") == []
 
 
