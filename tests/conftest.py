@@ -96,6 +96,12 @@ def _deadlines_of_test(request: pytest.FixtureRequest) -> Iterator[None]:
 
 
 @pytest.fixture(autouse=True)
+def _no_frozen_objects() -> None:
+    """A PostgreSQL journal in an earlier test may have called `gc.freeze`, after which Hypothesis would warn."""
+    gc.unfreeze()
+
+
+@pytest.fixture(autouse=True)
 def _no_zombies(_quick_hubs: set[int]) -> None:
     reap(_quick_hubs)
 
