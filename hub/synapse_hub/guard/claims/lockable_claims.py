@@ -82,8 +82,8 @@ class LockableClaims:
         Return warnings for the author. If a colleague holds a file, this raises nothing: the guard's usual check of
         claims refuses the change.
         """
-        self._merges.expect(here.namespace(create=True), paths)
         waitlist = self.postpone(here, paths)
+        self._merges.expect(waitlist.namespace, paths)
 
         def claim_under_lock() -> list[str]:
             with self._lock:
@@ -153,6 +153,15 @@ class LockableClaims:
         return self._loop.wait(self._services.peer_feeds.is_following(remote_owner))
 
     def _try_to_claim(self, here: Checkout, waitlist: Waitlist, paths: set[str], *, is_before_edit: bool) -> list[str]:
+        """Call `_claim`, and end the expectation of a change that has been made, even if the checkout is now gone."""
+        try:
+            return self._claim(here, waitlist, paths)
+        finally:
+            # Before an edit, the file has no change yet, so it must stay expected.
+            if not is_before_edit:
+                self._merges.stop_expecting(waitlist.namespace, paths)
+
+    def _claim(self, here: Checkout, waitlist: Waitlist, paths: set[str]) -> list[str]:
         """Claim ``paths``, or leave them on ``waitlist``. Return a warning if the limit on claims is reached."""
         services, namespace = self._services, waitlist.namespace
         # A hub that has just started does not know the team's claims yet.
@@ -169,9 +178,6 @@ class LockableClaims:
             unclaimed = self._renew_existing(here, waitlist, paths)
             claimable = self._claimable_now(here, waitlist, unclaimed)
             over_limit = self._claim_in_batches(here, waitlist, sorted(claimable))
-        # Before an edit, the file has no change yet, so it must stay expected.
-        if not is_before_edit:
-            self._merges.stop_expecting(namespace, paths)
         waitlist.remove(over_limit)
         return [_describe_unprotected(here, over_limit)] if over_limit else []
 
