@@ -102,6 +102,8 @@ def test_a_merge_under_an_ordinary_claim_is_recorded_too(people):
     """Ana does not fetch. On an orphan branch, which Git cannot compare with main, she is not held up."""
     ana, bob = people
     ana.sh("git checkout -q --orphan apart; git commit -qm first; git switch -q main")
+    # That commit has claimed its files. They are freed in the background, since the branch has no base.
+    until(lambda: settle(ana) or not hub_client.claims(ana.env))
     merge(bob, ana, f"synapse-git claim src --until-merged; {CHANGE}")
     assert "newer version" in SimulatedAgent.started(ana).append("src/a.py", check=False).refusal
     ana.sh("git switch -q apart")
