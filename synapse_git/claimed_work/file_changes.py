@@ -65,7 +65,10 @@ class _Blobs(NamedTuple):
 def in_spans(
     repository: git.Access, spans: Iterable[Span], paths: Collection[str] | None = None
 ) -> dict[Span, dict[str, Change]]:
-    """Return each span's changes by path, optionally only of ``paths``. A rename counts as two files."""
+    """Return each span's changes by path, optionally only of ``paths``. A rename counts as two files.
+
+    Raises: `git.GitFailed`, if the repository lacks one of the commits.
+    """
     found: dict[Span, dict[str, Change]] = {span: {} for span in spans}
     if not found:
         return found
@@ -87,6 +90,9 @@ def in_spans(
             before = FileVersion(path) if letter == "A" else FileVersion(path, old_mode, old_oid)
             after = FileVersion(path) if letter == "D" else FileVersion(path, mode, oid)
             found[span][path] = Change(span, before, after)
+    # Git skips a line whose first commit is missing, without an error. That span must not pass for an empty change.
+    if next(remaining_spans, None):
+        raise git.GitFailed("git diff-tree failed: the repository lacks a commit that it was to compare")
     return found
 
 

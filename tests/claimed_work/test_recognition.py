@@ -41,6 +41,14 @@ def replacing(line, text="changed", path="src/a.txt"):
     return f"sed 's/^{path.replace('/', '.')} {line}$/{text} {line}/' {path} >new && mv new {path} && git commit -qam x"
 
 
+def test_a_missing_commit_is_an_error_and_no_empty_change(proposed):
+    forge, holder = proposed
+    old = forge.sh("git rev-parse main").strip()
+    update = recognition.Update.of(mainlines.read(f"{forge.root}/.git"), LOCAL, "main", old, "1" * len(old))
+    with pytest.raises(git.GitFailed, match="lacks a commit"):
+        recognition.trespasses(git.offline(f"{forge.root}/.git"), update, [claim_of(holder)])
+
+
 @pytest.mark.parametrize("how", ["git merge --no-edit work", "git cherry-pick work", replacing(10)])
 def test_her_change_passes_after_main_has_changed_another_line(proposed, how):
     forge, holder = proposed

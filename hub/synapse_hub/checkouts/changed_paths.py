@@ -26,6 +26,9 @@ _PER_COMMIT = ("diff-tree", "--stdin", "--root", "--no-commit-id", "-r", *_NAMES
 _DIFF_EACH_PARENT, _DIFF_ALL_PARENTS = "-m", "-c"
 # Git stores the last result of its default merge strategy under this reference.
 _MERGED = "AUTO_MERGE"
+# Git skips a missing commit among the revisions that follow this option, such as one that it once fetched and has since
+# discarded. The commits that are being checked come before it, so that they cannot pass unread.
+_MAY_BE_MISSING = "--ignore-missing"
 
 
 class Paths:
@@ -115,8 +118,8 @@ def brought_in(env: Mapping[str, str], here: Checkout, ref: str, old: str, new: 
         CheckoutError: Git cannot tell.
     """
     # Select the commits that no reference or reflog reaches yet, and that were not just fetched.
-    new_commits = [new, "--not", "--all", "--reflog", *_fetched(here)]
-    if not _output(*commit_lists.start(git.Access(env), *new_commits, missing="skip", limit=1).finish()):
+    new_commits = [new, _MAY_BE_MISSING, "--not", "--all", "--reflog", *_fetched(here)]
+    if not _output(*commit_lists.start(git.Access(env), *new_commits, limit=1).finish()):
         return ChangedPaths([], [])
     in_checkout, in_shared = (
         _changed_by_commits(merge_option, new_commits, env) for merge_option in (_DIFF_EACH_PARENT, _DIFF_ALL_PARENTS)
@@ -137,7 +140,8 @@ def pushed(env: Mapping[str, str], tips: Sequence[str], known: Sequence[str], re
     """
     # In `git push URL`, the remote has no name, and so no remote-tracking branches.
     tracking_branches = [f"--remotes={remote}"] if remote and not set(remote) & set("*?[:\\") else []
-    return sorted(_changed_by_commits(_DIFF_ALL_PARENTS, [*tips, "--not", *tracking_branches, *known], env))
+    revisions = [*tips, _MAY_BE_MISSING, "--not", *tracking_branches, *known]
+    return sorted(_changed_by_commits(_DIFF_ALL_PARENTS, revisions, env))
 
 
 def committed(env: Mapping[str, str], revisions: Sequence[str]) -> list[str]:
@@ -146,7 +150,7 @@ def committed(env: Mapping[str, str], revisions: Sequence[str]) -> list[str]:
     Raises:
         CheckoutError: Git cannot tell.
     """
-    return sorted(_changed_by_commits(_DIFF_ALL_PARENTS, revisions, env))
+    return sorted(_changed_by_commits(_DIFF_ALL_PARENTS, [_MAY_BE_MISSING, *revisions], env))
 
 
 def merged_in(env: Mapping[str, str], picked: Sequence[str]) -> set[str]:
@@ -210,8 +214,7 @@ def _changed_by_commits(merge_option: str, revisions: Sequence[str], env: Mappin
 
     This uses plumbing commands, because unrelated Git settings can make ``git log`` fail.
     """
-    # ``revisions`` may name a commit that Git once fetched and has since discarded, so skip missing commits.
-    listed = commit_lists.start(git.Access(env), *revisions, missing="skip")
+    listed = commit_lists.start(git.Access(env), *revisions)
     diff = git.GitProcess([*_PER_COMMIT, merge_option, "--"], env, reads=listed).finish()
     _output(*listed.finish())
     return frozenset(_split(_output(*diff)))

@@ -22,7 +22,7 @@ from synapse_git.claimed_work.recognition import Trespass, Update
 from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
-from synapse_git.repo import ancestry, git, git_config, mainlines, refs, settings
+from synapse_git.repo import ancestry, commit_lists, git, git_config, mainlines, refs, settings
 from synapse_git.repo.branch_refs import LOCAL
 from synapse_git.repo.mainlines import Mainlines
 lazy from synapse_git.client import owner_connection
@@ -73,6 +73,7 @@ def _long_lived_updates(repository: git.Access, git_dir: str, hook_input: str) -
         branch = ref.removeprefix(LOCAL)
         if branch != default_branch and not branches.is_long_lived(branch):
             continue
+        _require_readable(repository, pushed.new)
         if start := _start_of_change(repository, branches, pushed):
             update = Update.of(branches, LOCAL, branch, start, pushed.new)
             if default_branch in update.branches:
@@ -96,6 +97,16 @@ def _resolve_symbolic(branches: Mainlines, ref: str) -> str:
     if existing and existing.leads_to:
         return existing.leads_to
     return ref
+
+
+def _require_readable(repository: git.Access, commit: str) -> None:
+    """Raise `CheckoutError` if Git cannot find the pushed ``commit``, as when the hook hides the quarantine."""
+    if commit_lists.is_empty(repository, commit, missing="skip"):
+        raise CheckoutError(
+            f"push refused: the server's hook cannot read the commit {commit[:12]}. The hook must keep Git's variables "
+            "GIT_OBJECT_DIRECTORY and GIT_ALTERNATE_OBJECT_DIRECTORIES. Have the server's administrator run it "
+            "without sudo or env -i"
+        )
 
 
 def _start_of_change(repository: git.Access, branches: Mainlines, pushed: _PushedRef) -> str:

@@ -7,6 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from synapse_git.base.errors import CheckoutError
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from tests.support.box import Box
@@ -61,6 +62,16 @@ def test_moving_head_to_a_new_commit_reports_its_paths(place: Place) -> None:
     """The commit is compared with the ref's old value, whether that is given or looked up."""
     made = place.commit(place.tree(A), "HEAD")
     assert place.brought(made) == place.brought(made, place.git("rev-parse", "HEAD")) == ({A}, {A})
+
+
+def test_a_commit_that_cannot_be_read_is_an_error(place: Place) -> None:
+    """Only a commit that the remote has may be missing."""
+    missing = "1" * len(place.git("rev-parse", "HEAD"))
+    with pytest.raises(CheckoutError, match="cannot tell"):
+        place.brought(missing)
+    with pytest.raises(CheckoutError, match="cannot tell"):
+        changed_paths.pushed(place.env, [missing], [], "origin")
+    assert A in changed_paths.pushed(place.env, ["HEAD"], [missing], "origin")
 
 
 @pytest.mark.parametrize("known", ["branch", "reflog"])

@@ -163,6 +163,15 @@ def test_a_hook_that_knows_no_team_lets_nothing_reach_main(site):
     assert "git config synapse.namespace" in (refused := push(site.outsider, "src/b.py")).err and refused.code == 1
 
 
+def test_a_hook_that_hides_the_pushed_commits_lets_nothing_reach_main(site):
+    hook = site.repository / "hooks/pre-receive"
+    hook.write_text(hook.read_text().replace("exec ", "unset GIT_OBJECT_DIRECTORY\nexec "))
+    for target in ("heads/main", "heads/release/2.1"):
+        refused = push(site.outsider, "src/a.py", target)
+        assert refused.code == 1 and "must keep Git's variables" in refused.err
+    assert_passes(push(site.outsider, "src/a.py", "heads/topic"))
+
+
 def test_a_server_that_was_removed_from_the_team_lets_nothing_reach_main(site):
     site.owner.done("synapse-git", "team", "remove", NAMESPACE, "b")
     assert "has removed this machine" in (refused := push(site.outsider, "src/a.py")).err and refused.code == 1
