@@ -72,7 +72,7 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         files: the claimed files in which the pushed work differs from the base. A path can occur in several versions.
         has_further_work: the arrival of ``files`` in the base would not prove that all work is merged. For example,
             some work is uncommitted, unpushed, or meant for another base, or ``files`` had no room for it.
-        branches: the pushed branches, or None: see `_has_lost_fields`.
+        branches: the pushed branches, or None before the first scan and in a report that 0.18.0 has stored.
         other_files: the claimed files of the branches whose ``is_work`` is false.
         is_incomplete: the report lacks work that a later holder of the claim cannot find. Either ``files`` had no room
             for all pushed work, or the claim was handed to another agent while it had further work.
@@ -111,24 +111,6 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             return set()
         return {file.version.path for file in self.files} - {file.version.path for file in self.further_files}
 
-    @property
-    def _has_lost_fields(self) -> bool:
-        """Whether a hub of release 0.18.0 has written the report or passed it on.
-
-        That release drops the digests, ``branches``, and all fields after ``branches``.
-        """
-        return self.branches is None
-
-    def agrees_with(self, other: WorkReport | None) -> bool:
-        """Return true if the reports are equal, apart from the fields that one of them has lost."""
-        if other is None:
-            return False
-        if not (self._has_lost_fields or other._has_lost_fields):
-            return self == other
-        has_same_base = self.base == other.base and self.base_commit == other.base_commit
-        has_same_files = [file.version for file in self.files] == [file.version for file in other.files]
-        return has_same_base and has_same_files and self.has_further_work == other.has_further_work
-
     def fits(self) -> bool:
         """Return true if the report is within the limits on its size."""
         return len(self.all_files) <= MAX_REPORTED_FILES and len(msgspec.json.encode(self)) <= MAX_REPORT_BYTES
@@ -152,16 +134,8 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         return report
 
     def may_be_incomplete(self) -> bool:
-        """Return true if ``is_incomplete`` is set, or may have been set before the report lost that field."""
-        if self.is_incomplete:
-            return True
-        return self._has_lost_fields and self._may_have_been_halved()
-
-    def _may_have_been_halved(self) -> bool:
-        """Return true if ``files`` is so long that it could be the half that `shortened` has kept."""
-        # Halving rounds down, so the original list had up to twice as many files, plus one.
-        longest_original = self.files * 2 + self.files[:1]
-        return not replace(self, files=longest_original, other_files=()).fits()
+        """Return true if ``is_incomplete`` is set, or may apply to a report that was stored without that field."""
+        return self.is_incomplete or (self.branches is None and self.has_further_work)
 
     def is_valid(self) -> bool:
         """Return true if the report `fits`, and other machines can safely pass its fields to Git."""

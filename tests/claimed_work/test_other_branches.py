@@ -1,7 +1,7 @@
 """Which of the holder's branches are a claim's work, and what the report says of a push that is under way."""
 
+import msgspec
 import pytest
-from msgspec.structs import replace
 
 from synapse_git.claimed_work import tracking
 from synapse_git.claimed_work.report import ReportedBranch, ReportedFile, WorkReport
@@ -91,17 +91,14 @@ def test_an_announced_push_is_reported_beside_the_previous_version(clones):
     assert not bob.proves(report)
 
 
-def test_reports_are_compared_by_the_fields_that_both_have(clones):
-    _, holder, _ = clones
-    holder.look()
-    report = holder.report
-    as_0_18 = replace(report, branches=None, files=tuple(replace(file, digest="") for file in report.files))
-    assert report.agrees_with(as_0_18) and as_0_18.agrees_with(report)
-    assert not report.agrees_with(replace(as_0_18, has_further_work=True))
-    assert not report.agrees_with(replace(report, branches=()))
-
-
-@pytest.mark.parametrize(("count", "branches", "may_be"), [(512, (), False), (513, (), True), (300, None, True)])
-def test_a_long_report_counts_as_shortened_only_if_it_is_or_0_18_has_handled_it(count, branches, may_be):
-    report = WorkReport(files=tuple(ReportedFile(f"src/{number}") for number in range(count)), branches=branches)
+@pytest.mark.parametrize(("count", "may_be"), [(512, False), (513, True)])
+def test_a_long_report_counts_as_incomplete_only_if_it_was_shortened(count, may_be):
+    report = WorkReport(files=tuple(ReportedFile(f"src/{number}") for number in range(count)), branches=())
     assert report.shortened().may_be_incomplete() == may_be
+
+
+@pytest.mark.parametrize("has_further_work", [False, True])
+def test_a_report_that_0_18_stored_is_complete_only_without_further_work(has_further_work):
+    stored = {"base": "main", "base_commit": "", "files": [{"path": "a"}], "has_further_work": has_further_work}
+    report = msgspec.convert(stored, WorkReport)
+    assert report.is_valid() and report.may_be_incomplete() == has_further_work

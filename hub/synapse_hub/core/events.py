@@ -485,8 +485,7 @@ class LogEntry(Event, frozen=True, tag="forward_settled"):
     ``entry`` has the form of an event. On a member, it is a decision of the team's owner on a request from that member.
     On the owner, it is a ``member_changed``.
 
-    The tag is one that 0.18.0 reads and ignores, since a standby hub of that release could not read a new kind. Old
-    journals have events with this tag and no ``entry``.
+    Old journals have events with this tag and no ``entry``.
     """
 
     namespace: str = ""

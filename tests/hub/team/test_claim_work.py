@@ -5,7 +5,7 @@ import asyncio
 import pytest
 from msgspec.structs import replace
 
-from synapse_git.claimed_work.report import MAX_REPORTED_FILES, ReportedBranch, ReportedFile, WorkReport
+from synapse_git.claimed_work.report import MAX_REPORTED_FILES, ReportedFile, WorkReport
 from synapse_hub.core.commands import HandOff, ReportWork
 from synapse_hub.service.team.claim_work import end_as_merged, send_report
 from tests.hub.services import take
@@ -191,12 +191,6 @@ def test_a_claim_until_a_merge_survives_a_transfer_between_releases(releases, ow
     owner.done("synapse-git", "team", "transfer", NAMESPACE, member.name)
     (claim,) = member.synapse("status", "--json").json()["claims"]
     assert claim["until_merged"]
-
-
-def test_a_proof_from_a_hub_that_drops_the_newer_fields_is_accepted(hubs):
-    asyncio.run(hubs.a.claim("login", "src", until_merged=True))
-    report(hubs.a, hubs, replace(REPORT, branches=(ReportedBranch("work", "c" * 40),)))
-    assert asyncio.run(end_as_merged(hubs.b.services, replace(seen_by(hubs.b, hubs), report=REPORT))) == ""
 
 
 def test_an_edit_of_a_merged_claims_file_passes_without_a_claim(hubs):

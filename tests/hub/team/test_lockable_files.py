@@ -13,7 +13,6 @@ from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
 from tests.support.box import Box
 from tests.support.hooking import allowed, refused
-from tests.support.releases import RELEASES, Installation
 from tests.support.waiting import settle, until
 
 GALLERY = """
@@ -479,17 +478,3 @@ def test_changes_from_before_the_join_claim_nothing(box, tmp_path):
         until(lambda: claimed(member) == {"boat.png"})
         allowed(join(member, *start_team(owner)))
         assert not settled(owner, member)
-
-
-def test_an_owner_that_runs_the_last_release_gets_no_lockable_claim(box, tmp_path):
-    with Host(tmp_path, "a") as owner, Host(tmp_path, "b") as member:
-        Installation(tmp_path / "program", RELEASES[-1]).activate(owner)
-        upstream = origin(box)
-        for host in (owner, member):
-            host.clone(upstream)
-        allowed(join(member, *start_team(owner)))
-        start_gallery(member)
-        sh(member, "echo more >>boat.png; git commit -qam boat")
-        settle(member)
-        assert not claimed(member)
-        assert "lockable files claim nothing" in member.synapse("doctor").text

@@ -1,7 +1,7 @@
 """Claims that last until their merge, in a team in which one machine runs the last release's real code.
 
-That release cannot be asked to `settle`. So each fetch brings the merge of one claim, whose end shows that the fetch
-was seen, and only a part of the other claims' work.
+Each fetch brings the merge of one claim, whose end shows that the fetch was seen, and only a part of the other claims'
+work.
 """
 
 from contextlib import ExitStack

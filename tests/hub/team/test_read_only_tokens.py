@@ -16,7 +16,6 @@ from synapse_hub.peers import identity
 from tests.hub.team.git_server import run_hosted_job
 from tests.hub.team.hosts import NAMESPACE, Host, free_port, invite, join, origin, start_team
 from tests.support.box import Box
-from tests.support.releases import RELEASES, Installation
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.hub
@@ -240,18 +239,3 @@ def test_a_token_in_place_of_the_url_is_not_printed(owner, runner):
     for mistyped in (token, url.replace("//", f"//{token}@"), f"{url}?{token}"):
         refused = check(runner, mistyped, token)
         assert refused.code != 0 and token not in refused.text
-
-
-def test_the_last_release_takes_no_token_for_an_invitation(box, tmp_path):
-    """That holds for a machine that joins, and for an owner whose stored tokens come from a newer release."""
-    previous = Installation(tmp_path / "program", RELEASES[-1])
-    with Host(tmp_path, "a") as owner, Host(tmp_path, "b") as member:
-        previous.activate(member)
-        start_team(owner)
-        reader, invitation = invite(owner, "--read-only"), invite(owner)
-        assert "admits no machine" in join(member, *reader).err
-        owner.stop_hub()
-        previous.activate(owner)
-        owner.done("synapse-git", "hub", "start")
-        assert "used up" in join(member, *reader).err
-        assert join(member, *invitation).code == 0

@@ -1,17 +1,12 @@
-"""Single paths leave a claim in a team, also if another machine holds it or runs an earlier release."""
+"""Single paths leave a claim in a team, also if another machine holds it."""
 
 import asyncio
-import shlex
 
 import pytest
 
 from tests.hub.team import two_hubs
-from tests.hub.team.hosts import PROMPTLY_S, Host, join, origin, start_team
 from tests.hub.team.two_hubs import NAMESPACE
-from tests.support.releases import Installation
-from tests.support.waiting import settle, until
 
-WHOLE_CLAIMS_ONLY = "b2d6dde"  # 0.18.0
 TASK = {"namespace": NAMESPACE, "task_id": "t"}
 
 
@@ -52,32 +47,6 @@ def test_a_member_does_not_take_the_rest_for_its_own(team):
         assert not team.b.services.claims.forwarded()
 
     asyncio.run(play())
-
-
-@pytest.mark.parametrize("owner_name", ["old", "new"])
-def test_with_an_earlier_release_the_refusal_names_the_whole_task(box, tmp_path, owner_name):
-    """A holder still narrows her own claim, and force still ends a claim of which nothing is left."""
-    with Host(tmp_path, "old") as old, Host(tmp_path, "new") as new:
-        Installation(tmp_path / "program", WHOLE_CLAIMS_ONLY).activate(old)
-        owner, member = (old, new) if owner_name == "old" else (new, old)
-        upstream = origin(box)
-        old.clone(upstream)
-        new.clone(upstream)
-        assert join(member, *start_team(owner), "--listen", "127.0.0.1:0").code == 0
-        new.done("synapse-git", "claim", "x", "y", "-t", "own")
-        assert "task own keeps y" in new.done("synapse-git", "release", "x")
-        old.done("synapse-git", "claim", "single", "-t", "small")
-        settle(new)
-        new.done("synapse-git", "release", "single", "--force", "--reason", "gone")
-
-        old.done("synapse-git", "claim", "one", "two", "-t", "big")
-        settle(new)
-        refused = new.synapse("release", "one", "--force", "--reason", "is gone", "--json")
-        command = refused.json()["fix"].rpartition(": ")[2]
-        assert refused.code and command == "synapse-git release -t big --force --reason 'is gone'"
-        assert new.synapse("check", "one").code == 1
-        new.done(*shlex.split(command))
-        until(lambda: new.synapse("check", "one", "two").code == 0, PROMPTLY_S)
 
 
 def test_a_claim_that_was_handed_to_a_member_is_revoked_with_the_delay(team):

@@ -23,7 +23,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from synapse_git.agents import agent_names
-from synapse_git.base import repo_paths, skew, texts
+from synapse_git.base import repo_paths, texts
 from synapse_git.base.claim_kinds import LOCKABLE_PREFIX, ClaimKind
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, HUB_AGENT, MAX_DECLARED_PATHS
 from synapse_git.base.errors import SynapseError
@@ -167,14 +167,9 @@ class LockableClaims:
         # A hub that has just started does not know the team's claims yet.
         self._loop.wait(services.peer_feeds.wait_for_feeds(namespace))
         remote_owner = services.team.resolve(namespace).remote_owner
-        owners_release = services.team.versions.get(remote_owner)  # None if this hub is the owner
-        owner_frees_single_files = skew.knows_partial_release(owners_release)
         owner_is_unreachable = bool(remote_owner) and services.forwarder.contact.is_away(remote_owner)
         over_limit: list[str] = []
-        if not owner_frees_single_files:
-            # An owner of an older release would keep every file claimed until all are merged. So claim none.
-            waitlist.remove(paths)
-        elif not owner_is_unreachable:
+        if not owner_is_unreachable:
             unclaimed = self._renew_existing(here, waitlist, paths)
             claimable = self._claimable_now(here, waitlist, unclaimed)
             over_limit = self._claim_in_batches(here, waitlist, sorted(claimable))

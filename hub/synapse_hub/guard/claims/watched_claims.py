@@ -142,11 +142,7 @@ class WatchedClaim:
         """Return true if the owner's copy, which is ``claim.report``, lacks something of the last scan's report."""
         if self.report is None or claim.report is None:
             return False
-        if self.report == claim.report:
-            return False
-        # An owner that runs 0.18.0 drops some fields, so its copy never becomes equal.
-        owner_has_all_it_can_keep = self.report == self.delivered_report and self.report.agrees_with(claim.report)
-        return not owner_has_all_it_can_keep
+        return self.report != claim.report
 
 
 @dataclass

@@ -43,7 +43,7 @@ async def exchange(services: Services, body: TeamVersionsBody) -> list[MergedVer
     timeout_s = OWNER_VERDICT_DEADLINE_SECONDS * deadlines.FACTOR
     try:
         reply = await contact.post(remote_owner, ROUTE, JSON, request, timeout_s)
-        # A refusal has no versions. An owner that runs 0.18.0 refuses, since it lacks the route.
+        # A refusal has no versions.
         return msgspec.convert(reply.document.get("versions", []), list[MergedVersion])
     except Unreachable, msgspec.ValidationError:
         return []
