@@ -8,15 +8,17 @@ variables point there. So this process compares the commits itself, and asks a h
 claims.
 """
 
+import io
 import os
 import re
 import sys
 from collections.abc import Mapping, Sequence
+from contextlib import redirect_stderr, redirect_stdout
 from typing import Any, NamedTuple
 
 from synapse_git.base import texts
 from synapse_git.base.constants import MAX_NAMED_CONFLICTS
-from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, UsageError
+from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, SynapseError, UsageError
 from synapse_git.claimed_work import recognition
 from synapse_git.claimed_work.recognition import Trespass, Update
 from synapse_git.cli.common import output
@@ -44,6 +46,24 @@ def check(context: Context, owner_url: str | None) -> int:
     With ``owner_url``, the claims come from the team's owner (the hub that grants them), and this machine need not be
     in the team.
     """
+    is_on_gitlab = "GL_REPOSITORY" in context.env
+    if context.json or not is_on_gitlab:
+        return _check_push(context, owner_url)
+    # When GitLab's own merge is refused, its page shows only the lines with a prefix. It also drops standard output if
+    # there is any error output.
+    printed = io.StringIO()
+    with redirect_stdout(printed), redirect_stderr(printed):
+        try:
+            status = _check_push(context, owner_url)
+        except SynapseError as error:
+            output.error(error, json=False)
+            status = error.exit_status
+    for line in git.lines(printed.getvalue()):
+        output.message(f"GL-HOOK-ERR: {line}" if status else line)
+    return status
+
+
+def _check_push(context: Context, owner_url: str | None) -> int:
     # Anybody who may push can push a `refs/replace/` ref, which would make one commit look like another.
     repository = git.Access({**context.env, "LC_ALL": "C", "GIT_NO_REPLACE_OBJECTS": "1"}, ("-C", context.directory))
     git_dir = git.output(repository, "rev-parse", "--path-format=absolute", "--git-common-dir")

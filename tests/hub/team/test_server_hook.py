@@ -1,5 +1,6 @@
 """The Git server's hook (`check --pre-receive`) and the job for pull requests bind people who have no hooks."""
 
+import re
 import shlex
 from pathlib import Path
 from typing import NamedTuple
@@ -70,6 +71,59 @@ def test_doctor_names_the_servers_hook_and_fails_if_it_cannot_run(site):
     (site.repository / "hooks/pre-receive").chmod(0o644)
     report = site.server.synapse("doctor", cwd=site.repository)
     assert report.code == 1 and "chmod +x" in report.text
+
+
+@pytest.mark.parametrize(
+    ("folder", "server", "wrong", "right"),
+    [
+        ("@hashed/6b/86", "GitLab", "hooks/pre-receive", "custom_hooks/pre-receive.d/synapse"),
+        ("@hashed/6b/86", "GitLab", "hooks/pre-receive.d/synapse", "custom_hooks/pre-receive.d/synapse"),
+        ("forgejo-repositories/acme", "Gitea or Forgejo", "hooks/pre-receive", "hooks/pre-receive.d/synapse"),
+    ],
+)
+def test_doctor_moves_a_hook_to_where_the_server_runs_it(box, folder, server, wrong, right):
+    box.done("git", "init", "-q", "--bare", "--template=", repository := box.cwd / folder / "api.git")
+    git_server.install_hook(box, repository, wrong)
+    report = box.synapse("doctor", cwd=repository)
+    assert report.code == 1 and f"wrong place for {server}" in report.text and "are checked" not in report.text
+    (advice,) = re.findall(r"mkdir -p .*", report.text)
+    box.done("sh", "-ec", advice)
+    report = box.synapse("doctor", cwd=repository)
+    assert report.code == 0 and f"pushes are checked by {repository / right}. " in report.text
+
+
+@pytest.mark.parametrize(
+    ("file", "server"),
+    [
+        ("hooks/pre-receive", "plain Git"),
+        ("hooks/pre-receive.d/synapse", "Gitea or Forgejo"),
+        ("custom_hooks/pre-receive", "GitLab"),
+    ],
+)
+def test_doctor_says_who_runs_the_hook_on_an_unknown_server(box, file, server):
+    box.done("git", "init", "-q", "--bare", ".")
+    git_server.install_hook(box, box.cwd, file)
+    assert f"{file} if this server is {server}." in box.synapse("doctor").text
+
+
+def test_on_gitlab_each_line_of_a_refusal_is_marked_for_its_page(site):
+    """GitLab reads the error output if there is any, and shows only its marked lines."""
+    old = site.server.done("git", "rev-parse", "main", cwd=site.repository).strip()
+
+    def merge(path):
+        assert_passes(push(site.outsider, path, "heads/topic"))
+        new = site.outsider.done("git", "rev-parse", "HEAD").strip()
+        hook, line = site.repository / "hooks/pre-receive", f"{old} {new} refs/heads/main\n".encode()
+        env = {"GIT_DIR": str(site.repository), "GL_REPOSITORY": "project-1"}
+        return site.server.run(hook, cwd=site.repository, env=env, stdin=line)
+
+    assert merge("src/b.py") == (0, "", "")
+    assert_refused(refused := merge("src/a.py"))
+    site.server.done("git", "config", "--unset", "synapse.namespace", cwd=site.repository)
+    failed = merge("src/b.py")
+    assert failed.code and "git config synapse.namespace" in failed.err
+    for result in (refused, failed):
+        assert not result.out and all(line.startswith("GL-HOOK-ERR: ") for line in result.err.splitlines())
 
 
 def test_doctor_looks_for_no_hook_in_a_deleted_directory(box):
