@@ -13,6 +13,8 @@ _CHECKOUT = Path(__file__).parents[2]
 _MEMORY = "/dev/shm"
 # These would reach a forge or a model.
 _LEFT_OUT = {"gh", "glab", "claude", "codex", "copilot", "cursor-agent", "gemini", "grok", "opencode", "pi", "qwen"}
+# `team init` and `team join` would call the real service manager.
+_LEFT_OUT |= {"systemctl", "launchctl"}
 # `tests.support.releases` imports the product, so it runs in a process of its own.
 _INSTALL = "import sys, pathlib, tests.support.releases as r; r.Installation(pathlib.Path(sys.argv[1]), sys.argv[2])"
 # Stand-ins for a project's tools. The formatter mends a line's spacing, and adds a blank line.

@@ -43,6 +43,8 @@ _GIT = """
 # Variables that a box inherits. With TZ, the test and the programs in its box use the same time zone.
 _KEPT = ("LANG", "TMPDIR", "TZ")
 _STOP_S = 10.0
+# A `systemctl` and a `launchctl` that fail, as in a container. `team init` and `team join` would call the real ones.
+_NO_SERVICES = Path(__file__).with_name("no_services")
 
 Argument = str | bytes | Path
 
@@ -235,7 +237,7 @@ def _environment(home: Path, runtime: Path) -> dict[str, str]:
         "HOME": str(home),
         # A hub in a team is named after its user. A real login may be one of the names that tests give.
         "USER": "tester",
-        "PATH": f"{PROGRAMS}:{os.environ.get('PATH', os.defpath)}",
+        "PATH": f"{PROGRAMS}:{_NO_SERVICES}:{os.environ.get('PATH', os.defpath)}",
         "LC_ALL": "C.UTF-8",
         "TERM": "dumb",
         "XDG_RUNTIME_DIR": str(runtime),

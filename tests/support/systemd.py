@@ -1,4 +1,4 @@
-"""Stand-ins for ``systemctl`` and ``loginctl``. Both write their arguments to ``~/asked``."""
+"""Stand-ins for ``systemctl``, ``loginctl`` and ``launchctl``. All write their arguments to ``~/asked``."""
 
 from tests.support.box import Box
 
@@ -19,4 +19,5 @@ def provide(box: Box) -> None:
     """Put the stand-ins first on the box's PATH."""
     box.write("bin/systemctl", _SYSTEMCTL).chmod(0o755)
     box.write("bin/loginctl", _LOGINCTL).chmod(0o755)
+    box.write("bin/launchctl", _LOGINCTL).chmod(0o755)
     box.env["PATH"] = f"{box.cwd}/bin:{box.env['PATH']}"

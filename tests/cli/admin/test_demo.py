@@ -22,6 +22,9 @@ def test_the_team_demo_shows_each_step_and_cleans_up(box, monkeypatch):
         return play(story, **options)
 
     monkeypatch.setattr(stage, "play", note_hubs_and_play)
+    for manager in ("systemctl", "launchctl"):
+        box.write(f"bin/{manager}", f"#!/bin/sh\ntouch '{box.home}/asked'\n").chmod(0o755)
+    box.env["PATH"] = box.env["PATH"].replace(":", f":{box.cwd}/bin:", 1)
     ended = box.synapse("demo", "--team", env={"TMPDIR": str(scratch)})
     assert ended.code == 0, ended.text
     story = [
@@ -38,7 +41,7 @@ def test_the_team_demo_shows_each_step_and_cleans_up(box, monkeypatch):
     assert places == sorted(places) and "new-guide" in ended.out
     assert "For when the user asks" not in ended.out and "another terminal" not in ended.out
     assert list(scratch.iterdir()) == [] and not (box.state / "hub.toml").exists()
-    assert len(hubs) == 2
+    assert len(hubs) == 2 and not (box.home / "asked").exists()
     until(lambda: all(map(has_ended, hubs)))
 
 

@@ -172,7 +172,7 @@ mkdir "$HOME/asked" && exit 5
 '{sys.executable}' -I -m synapse_hub run >'{box.state}/hub.log' 2>&1 &
 """
     box.write("bin/launchctl", launchctl).chmod(0o755)
-    box.env["PATH"] += f":relative:{box.cwd}/bin"
+    box.env["PATH"] = box.env["PATH"].replace(":", f":relative:{box.cwd}/bin:", 1)
     monkeypatch.setattr("synapse_git.cli.admin.hub.service", lambda _, env: service("darwin", env))
     file = Path(box.synapse("hub", "install-service", "--json").json()["file"])
     path = plistlib.loads(file.read_bytes())["EnvironmentVariables"]["PATH"].split(":")
