@@ -48,6 +48,7 @@ def test_only_the_holders_pull_request_is_merged(box, tmp_path, forge, style):
         holder.clone(url)
         assert join(holder, *start_team(server, "--remote", url)).code == 0
         git_server.install_hook(server, forge.directory_of(name), "hooks/pre-receive.d/synapse")
+        assert "synapse. doctor has not run it" in server.synapse("doctor", cwd=forge.directory_of(name)).text
         outsider.done("git", "clone", "-q", url, ".")
         change(outsider, 1, "before the claim")
         outsider.done("git", "push", "-q")
