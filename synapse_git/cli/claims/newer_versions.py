@@ -22,7 +22,8 @@ from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 lazy from synapse_git.client import base_versions
 lazy from synapse_git.merging.outlines import ranges
-lazy from synapse_git.repo import commit_lists
+lazy from synapse_git.protocol.outline import Span
+lazy from synapse_git.repo import commit_lists, ref_lists, uncommitted
 lazy from synapse_git.repo.git_objects import GitObjects
 
 _SHOWN_BRANCHES = 3
@@ -33,6 +34,7 @@ _MAX_BYTES = 32 << 20
 # One branch in the reply to ``GET /v2/outlines/changes``. Its `commits` are the newest unmerged commits, and `paths`
 # are all changed files. For some commits, `since` lists the files that changed after that commit.
 # `edits` has each file's changed line ranges in the commit `base`, with a digest of their new text.
+# `written_at` is the time of the last of those edits.
 _Branch = Mapping[str, Any]
 
 
@@ -112,7 +114,10 @@ def _newer_branches(env: Mapping[str, str], here: Checkout, claimed: Sequence[st
         paths = _unmerged_paths(branch, own_commits)
         # Keep the paths that are claimed, or lie in a claimed directory. `spell` normalises a path as claims do.
         paths = [path for path in paths if scope.intersection(repo_paths.upwards(here.spell(path)))]
-        if not all(_has_edits(here, find_base(), branch, path) for path in paths):
+        if all(_has_edits(here, find_base(), branch, path) for path in paths):
+            continue
+        base = find_base()
+        if base is None or not _is_superseded(here, base.ref.commit, branch, paths):
             newer.append((branch, paths))
     return newer
 
@@ -125,13 +130,44 @@ def _has_edits(here: Checkout, base: base_versions.CheckoutBase | None, branch: 
     """
     edits = branch.get("edits", {}).get(path)
     tips = [refs.head(here.git_dir), base.ref.commit] if base else [refs.head(here.git_dir)]
+    if not edits:
+        return False
+    found = ({span.edit for span in spans} for spans in _changes_in(here, branch, path, tips))
+    return any(made.issuperset(map(tuple, edits)) for made in found)
+
+
+def _changes_in(here: Checkout, branch: _Branch, path: str, tips: Sequence[str]) -> list[Sequence[Span]]:
+    """Return how each of ``tips`` has changed ``path`` since the branch's base. Skip those that cannot be compared."""
     with closing(GitObjects(here.common_dir)) as objects:
-        if not edits or not objects.has(branch["base"]):
-            return False
+        if not objects.has(branch["base"]):
+            return []
         entries = (objects.entry(commit, path) for commit in (branch["base"], *tips))
         old, *versions = (objects.read(entry.id, _MAX_BYTES) if entry else None for entry in entries)
-    found = ({span.edit for span in ranges.diff(old, new).spans} for new in versions if new is not None)
-    return any(made.issuperset(map(tuple, edits)) for made in found)
+    return [ranges.diff(old, new).spans for new in versions if new is not None]
+
+
+def _is_superseded(here: Checkout, base: str, branch: _Branch, paths: Sequence[str]) -> bool:
+    """Return true if the commit ``base`` has a later version of the branch's pushed changes to ``paths``.
+
+    If a reviewer corrects a branch before its squash merge, the base never gets the edits that the colleague's machine
+    reports. Instead, the base has changed those files since, and the remote branch is gone. The missing remote branch
+    alone proves nothing, since this clone may not have fetched since the push.
+    """
+    if not _is_published(branch, paths):
+        return False
+    since, commits = int(branch.get("written_at", 0)), f"{branch['base']}..{base}"
+    for path in paths:
+        if commit_lists.is_empty(here.root, commits, since=since, pathspecs=uncommitted.specs([path]), missing="empty"):
+            return False
+    if not ref_lists.tips(here.common_dir, f"refs/remotes/*/{branch['branch']}"):
+        return True
+    # A fetch without `--prune` keeps the ref of a deleted branch. So ask whether the base has changed the same lines.
+    return all(_has_changed_same_lines(here, base, branch, path) for path in paths)
+
+
+def _has_changed_same_lines(here: Checkout, base: str, branch: _Branch, path: str) -> bool:
+    edits = [Span(*edit) for edit in branch.get("edits", {}).get(path, ())]
+    return any(all(ranges.touching(edit, spans) for edit in edits) for spans in _changes_in(here, branch, path, [base]))
 
 
 def _unmerged_paths(branch: _Branch, own_commits: Collection[str]) -> list[str]:
@@ -153,7 +189,7 @@ def _note(branch: _Branch, paths: Sequence[str]) -> str:
     newer = f"{place} on {texts.safe(machine)} has a newer version of {path_lists.few(paths)}"
     send = f"synapse-git send --to {texts.shell(machine)} TEXT"
     if _is_published(branch, paths):
-        return f"{newer}. Fetch and merge it before you edit, or ask for it: {send}"
+        return f"{newer}. Wait for its merge before you edit, or ask: {send}"
     return f"{newer}, which may not be committed or pushed yet. Ask for it before you edit: {send}"
 
 

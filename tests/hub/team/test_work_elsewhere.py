@@ -1,5 +1,7 @@
 """What `claim` and `conflicts` say about the unmerged work of other machines."""
 
+import pytest
+
 from synapse_git.base.errors import EXIT_CHECKOUT
 from tests.hub.team.hosts import switch
 from tests.support.waiting import until
@@ -32,13 +34,13 @@ def test_a_claim_names_a_colleagues_newer_version_until_it_is_merged(team):
 
     newer = "branch blue on a has a newer version of art/Logo.png"
     until(lambda: newer in notes("art/Logo.png"), REPORTED_S)
-    assert f"{newer}. Fetch and merge it" in notes("art", "src")
+    assert f"{newer}. Wait for its merge" in notes("art", "src")
     assert "newer" not in notes("art/other.png", "src")
     b.done("git", "pull", "-q", "--ff-only", "origin", "blue")
     assert "newer" not in notes("art")
 
 
-def test_a_claim_advises_no_fetch_for_work_that_is_not_pushed(team):
+def test_a_claim_says_when_a_colleagues_version_may_not_be_pushed(team):
     a, b = team
     a.done("git", "switch", "-qc", "blue")
     assert a.commit("art/pushed", "ana").code == 0
@@ -50,5 +52,27 @@ def test_a_claim_advises_no_fetch_for_work_that_is_not_pushed(team):
     for path in ("art/draft", "art/committed", "art"):
         until(lambda path=path: "newer version" in b.synapse("claim", "-t", "round", path).err, REPORTED_S)
         said = b.synapse("claim", "-t", "round", path).err
-        assert "Fetch" not in said and "send --to a TEXT" in said
-    assert "Fetch and merge it" in b.synapse("claim", "-t", "round", "art/pushed").err
+        assert "may not be committed or pushed" in said and "send --to a TEXT" in said
+    assert "Wait for its merge" in b.synapse("claim", "-t", "round", "art/pushed").err
+
+
+@pytest.mark.parametrize("has_stale_ref", [False, True])
+def test_a_branch_that_was_corrected_and_merged_is_no_newer_version(team, has_stale_ref):
+    """A change of the same file on main is not enough, as long as the branch waits for its merge."""
+    a, b = team
+    b.done("sh", "-ec", "seq 30 >n; git add n; git commit -qm n; git push -q")
+    a.done(
+        "sh", "-ec", "git pull -q; git switch -qc blue; echo ana >>n; git commit -qam blue; git push -qu origin blue"
+    )
+    switch(a, "warn")
+
+    def is_named():
+        return "branch blue on a has a newer version" in b.synapse("claim", "-t", "round", "n").err
+
+    until(is_named, REPORTED_S)
+    b.done("sh", "-ec", "git fetch -q; (echo 0; seq 30) >n; git commit -qam top; git push -q")
+    assert is_named()
+    b.done("sh", "-ec", "echo corrected >>n; git commit -qam squashed; git push -q origin HEAD :blue")
+    if has_stale_ref:
+        b.done("git", "update-ref", "refs/remotes/origin/blue", a.done("git", "rev-parse", "HEAD").strip())
+    assert not is_named()
