@@ -6,6 +6,7 @@ A pull that repeats a number gets only a warning, since the framework's remedy n
 heads among Alembic's revisions: each framework would need a rule, and its own check finds them.
 """
 
+import math
 import re
 from collections.abc import Collection, Iterator, Mapping
 
@@ -24,6 +25,9 @@ _DATE = re.compile(
 # Group 1 is a number after a separator, such as 12 in adr-12-title.md. The other alternatives only skip over dates and
 # other digits.
 _DATE_OR_NUMBER = re.compile(rf"{_DATE.pattern}|(?<=[-_ ])(\d+)(?=[-_ ]|\.\D)|\d+", re.ASCII)
+
+MERGED = -math.inf
+"""For `free_number`, the time of a file that the base branch has."""
 
 # A directory, and a sequence number within it.
 _Slot = tuple[str, tuple[int, ...]]
@@ -75,12 +79,47 @@ def after_prefixes(path: str) -> Iterator[tuple[str, int]]:
     >>> list(after_prefixes("docs/adr-12-title.md"))
     [('docs/adr-', 12)]
     """
-    if is_numbered(path):
-        return
+    if not is_numbered(path):
+        for prefix, digits in _written_numbers(path).items():
+            yield prefix, int(digits)
+
+
+def free_number(path: str, rival: str, written_at: Mapping[str, float]) -> str:
+    """Return a new number for ``path``, which has the same number as the earlier file ``rival``.
+
+    ``written_at`` has the directory's files on all known branches, including these two. If several files must change,
+    each gets a number of its own, and they keep their order.
+
+    >>> times = {"001_a.sql": MERGED, "002_ana.sql": 10, "002_ben.sql": 20, "002_cy.sql": 30}
+    >>> free_number("002_ben.sql", "002_ana.sql", times), free_number("002_cy.sql", "002_ana.sql", times)
+    ('003', '004')
+    """
+    own, rivals = _written_numbers(path), _written_numbers(rival)
+    prefix = next(prefix for prefix in own if prefix in rivals and _value(own[prefix]) == _value(rivals[prefix]))
+    numbers = {file: digits for file in written_at if (digits := _written_numbers(file).get(prefix))}
+    in_order = sorted(numbers, key=lambda file: (_value(numbers[file]), written_at[file], file))
+    # Count the files before `path` that need a new number too. Compare stems, since `.up.sql` and `.down.sql` are one.
+    keepers, displaced = dict[tuple[int, ...], str](), set[str]()
+    for file in in_order[: in_order.index(path)]:
+        keeper = keepers.setdefault(_value(numbers[file]), _stem(file))
+        if _stem(file) not in (keeper, _stem(path)) and written_at[file] != MERGED:
+            displaced.add(_stem(file))
+    highest = numbers[in_order[-1]]
+    last_part = re.split("[._]", highest)[-1]
+    return highest.removesuffix(last_part) + str(int(last_part) + 1 + len(displaced)).zfill(len(last_part))
+
+
+def _written_numbers(path: str) -> dict[str, str]:
+    """Return the numbers in the file's name as they are written, each under the part of the path before it."""
     start = path.rfind("/") + 1
-    for found in _DATE_OR_NUMBER.finditer(path, start):
-        if found[1]:
-            yield path[: found.start()], int(found[1])
+    if is_numbered(path) and (leading := _NUMBER.match(path, start)):
+        return {path[:start]: leading[1] or leading[2]}
+    return {path[: found.start()]: found[1] for found in _DATE_OR_NUMBER.finditer(path, start) if found[1]}
+
+
+def has_number(path: str) -> bool:
+    """Return true if the file's name has a number, at its start or after a prefix."""
+    return bool(_written_numbers(path))
 
 
 def is_numbered(path: str) -> bool:
@@ -92,7 +131,11 @@ def _slot(path: str) -> _Slot | None:
     number = _NUMBER.match(name)
     if not number or _DATE.match(name):
         return None
-    return directory, tuple(map(int, re.split("[._]", number[1] or number[2])))
+    return directory, _value(number[1] or number[2])
+
+
+def _value(digits: str) -> tuple[int, ...]:
+    return tuple(map(int, re.split("[._]", digits)))
 
 
 def _stem(path: str) -> str:

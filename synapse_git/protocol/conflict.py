@@ -80,6 +80,7 @@ class Clash(msgspec.Struct, frozen=True):
         ours_first: our lines were written before the other side's.
         other: the other side's file, if ``kind`` is ``numbered``.
         their_lines: the conflicting lines in the other side's version, if they are known.
+        free_number: if ``kind`` is ``numbered``, the number that the later of the two files should take.
     """
 
     path: WirePath
@@ -88,6 +89,11 @@ class Clash(msgspec.Struct, frozen=True):
     ours_first: bool = False
     other: WirePath = ""
     their_lines: Lines = ()
+    free_number: str = ""
+
+    @property
+    def is_about_number(self) -> bool:
+        return self.kind == "numbered"
 
     @property
     def is_certain(self) -> bool:
@@ -109,6 +115,7 @@ class Break(msgspec.Struct, frozen=True):
         new_path: the file to which it has moved, if known.
         is_ours: for the first three kinds, our side has changed ``other``.
         ours_first: for the last two kinds, our lines were written before the other side's.
+        free_number: for the last kind, the number that the later of the two files should take.
     """
 
     kind: Literal["gone", "module", "arguments", "twice", "number"]
@@ -121,6 +128,11 @@ class Break(msgspec.Struct, frozen=True):
     new_path: WirePath = ""
     is_ours: bool = False
     ours_first: bool = False
+    free_number: str = ""
+
+    @property
+    def is_about_number(self) -> bool:
+        return self.kind == "number"
 
     @property
     def is_removal(self) -> bool:

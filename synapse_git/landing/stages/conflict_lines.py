@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping
 
 from synapse_git.base import files, repo_paths, row_lists, texts
-from synapse_git.merging import secret_files
+from synapse_git.merging import lock_conflicts, secret_files
 from synapse_git.merging.attributes import Attributes
 from synapse_git.repo.checkout import Checkout
 
@@ -33,11 +33,16 @@ def of_files(here: Checkout, states: Mapping[str, str]) -> list[str]:
     shown = []
     for path, state in states.items():
         shown.append(f"{repo_paths.show(path)}: {UNMERGED.get(state, 'changed')}")
-        if secret_files.may_be_secret(here.root, path, attributes):
+        lines = [*_marked_lines(f"{here.root}/{path}")]
+        is_unresolved = bool(lines) or state in ("UU", "AA")
+        # During a rebase, HEAD has the base and the commits that are done.
+        if is_unresolved and (regenerate := lock_conflicts.advice(path, "HEAD", here.root)):
+            shown.append(f"  {regenerate}")
+        elif secret_files.may_be_secret(here.root, path, attributes):
             shown.append("  Its lines are not shown, since it may be secret or has a filter.")
-        elif lines := [*_marked_lines(f"{here.root}/{path}")]:
+        elif lines:
             shown.extend(lines)
-        elif state in ("UU", "AA"):
+        elif is_unresolved:
             shown.append("  It may be binary, or resolved already. Check its content before you stage it.")
     return row_lists.capped(shown, _MAX_LINES, "and {} more lines. Read the files for those")
 

@@ -8,7 +8,7 @@ import os
 from collections.abc import Sequence
 from contextlib import closing
 
-from synapse_git.base import path_lists, texts
+from synapse_git.base import package_managers, path_lists, texts
 from synapse_git.changes.uncommitted import earlier_work
 from synapse_git.repo import operations, refs
 from synapse_git.repo.checkout import Checkout
@@ -100,7 +100,9 @@ def _refusal(
     """Explain the refusal. ``earlier_paths`` have changes from before the agent started, and ``other_paths`` do not."""
     named, root = path_lists.few(earlier_paths, _MAX_NAMED_FILES), texts.shell(here.root)
     reason = f"this commit has changes that were uncommitted before {texts.safe(agent)} was started: {named}"
-    remedies = []
+    companions = package_managers.companions(earlier_paths, [*earlier_paths, *other_paths])
+    other_paths = [path for path in other_paths if path not in companions]
+    remedies = git_changes.about_companions(companions)
     if other_paths:
         commit = git_changes.git_commit(f"git -C {root} --literal-pathspecs", options)
         remedies.append(f"Commit only the rest:  {commit} -- {git_changes.as_arguments(other_paths)}")

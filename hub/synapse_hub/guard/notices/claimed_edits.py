@@ -14,10 +14,11 @@ from collections.abc import Sequence
 from itertools import takewhile
 from typing import NamedTuple
 
-from synapse_git.base import texts
+from synapse_git.base import package_managers, path_lists, texts
 from synapse_git.base.repo_paths import covers, from_wire, show
 from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage.records import Entry
+from synapse_git.history.storage.store import FileSet
 from synapse_git.repo import uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
@@ -99,8 +100,12 @@ def _notice(recorder: Recorder, claims: ClaimChecks, here: Checkout, edit: Forei
     lines += claim_wording.describe(violated, paths, now)
     # The event of a large edit lists only some of its files.
     are_all_files_known = len(edit.paths) == edit.paths_total
-    command = _take_back_command(recorder, claims, here, paths, edit.agent) if are_all_files_known else ""
+    companions = _own_companions(recorder, paths, edit.agent)
+    taken_back = [*paths, *companions]
+    command = _take_back_command(recorder, claims, here, taken_back, edit.agent) if are_all_files_known else ""
     if command:
+        if companions:
+            lines.append(f"That includes {path_lists.few(companions)}: a manifest and its lock file must match.")
         lines.append(f"Take it back first:  {command}")
     else:
         lines.append("Do not restore those files or change them further. Tell the user what you have changed there.")
@@ -108,6 +113,12 @@ def _notice(recorder: Recorder, claims: ClaimChecks, here: Checkout, edit: Forei
     if not are_all_held_by_user:
         lines.append(claim_wording.how_to_wait(claims.lines.sessions, edit.agent, here, paths))
     return lines
+
+
+def _own_companions(recorder: Recorder, paths: Sequence[str], agent: str) -> list[str]:
+    """Return the manifests and lock files that belong with ``paths``, and that the agent has changed too."""
+    companions = package_managers.companions(paths, recorder.store.paths(recorder.id, FileSet.NOT_IGNORED))
+    return [path for path in companions if _may_have_changes(recorder, path, agent)]
 
 
 def _may_have_changes(recorder: Recorder, path: str, agent: str) -> bool:

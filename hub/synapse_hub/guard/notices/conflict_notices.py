@@ -16,11 +16,11 @@ import msgspec
 
 from synapse_git.agents import agent_names
 from synapse_git.agents.agent_names import session_of
-from synapse_git.base import row_lists, texts
+from synapse_git.base import package_managers, row_lists, texts
 from synapse_git.base.bounded import put_newest, trim
 from synapse_git.base.repo_paths import from_wire, show
 from synapse_git.landing.model import state as landing_state
-from synapse_git.merging import break_wording, wording
+from synapse_git.merging import break_wording, lock_conflicts, wording
 from synapse_git.protocol.conflict import Break, Clash, Conflict, Party
 from synapse_git.repo import base_distance, mainlines, refs
 from synapse_git.repo.checkout import Checkout
@@ -192,7 +192,7 @@ class ConflictNotices:
                 lines.append(self._in_brief(subject, other, conflict))
                 continue
             advice += own_advice
-            lines += self._describe(subject, other, conflict, quotes)
+            lines += self._describe(here, subject, other, conflict, quotes)
             if log_hint := wording.log_advice(conflict, directory):
                 lines.append(f"  {log_hint}")
         if len(conflicts) > _MAX_SIDES:
@@ -248,7 +248,9 @@ class ConflictNotices:
             other += f" ({texts.few([texts.safe(name, most=80) for name in agents_there], 2)})"
         return other
 
-    def _describe(self, subject: str, other: str, conflict: Conflict, quotes: ConflictQuotes) -> list[str]:
+    def _describe(
+        self, here: Checkout, subject: str, other: str, conflict: Conflict, quotes: ConflictQuotes
+    ) -> list[str]:
         if conflict.breaks:
             return _describe_breaks(subject, other, conflict)
         # No file is known to conflict, and none depends on a merge driver. So the lines could not be compared.
@@ -262,10 +264,22 @@ class ConflictNotices:
             if clash.is_certain and clash not in to_act_on:
                 line += ". Yours came first"
             lines.append(line)
-            lines += [f"    {row}" for row in quotes.of(conflict.change, clash)]
+            rows = _lock_file_advice(here, conflict, clash) or quotes.of(conflict.change, clash)
+            lines += [f"    {row}" for row in rows]
         if len(conflict.files) > _MAX_FILES:
             lines.append(f"  and {len(conflict.files) - _MAX_FILES} more:  synapse-git conflicts")
         return lines
+
+
+def _lock_file_advice(here: Checkout, conflict: Conflict, clash: Clash) -> list[str]:
+    """Return the rows that replace the quote of a lock file's lines. Return none for any other file."""
+    path = from_wire(clash.path)
+    if clash.kind in ("deleted", "moved") or not package_managers.relock_command(path):
+        return []
+    # Another branch's change reaches the agent through the base, once that branch is merged.
+    distance = None if conflict.theirs.is_base else base_distance.measure(here.git_dir)
+    base = distance.base.short if distance else conflict.theirs.branch
+    return ["For later, when the update of your branch stops here:", lock_conflicts.advice(path, base, here.root)]
 
 
 def _is_uncommitted_on_base(here: Checkout, conflict: Conflict) -> bool:
@@ -363,7 +377,9 @@ def _leaves_it_to_them(conflict: Conflict, item: Clash | Break) -> bool:
     # Our side has removed or changed something that their code uses. They have to adapt, unless they are a base branch.
     if isinstance(item, Break) and item.is_ours:
         return not conflict.theirs.is_base
-    # An `outline` is a side on another machine. `ours_first` means that our lines were written before theirs.
+    # `ours_first` means that our lines were written before theirs. An `outline` is a side on another machine.
+    if item.is_about_number:
+        return item.ours_first
     return conflict.theirs.kind in ("worktree", "outline") and item.ours_first
 
 
@@ -390,7 +406,7 @@ def _advice(here: Checkout, conflict: Conflict, directory: str, *, landing_faile
         if conflict.caveat == "unfetched":
             sentences.append(wording.MAY_BE_MERGED)
         elif clash.kind == "numbered":
-            sentences.append(wording.RENUMBER)
+            sentences.append(wording.renumber(conflict, [clash]))
         elif conflict.theirs.is_base and conflict.caveat == "unclear_base":
             sentences.append(wording.update_from_base(conflict))
         else:
@@ -404,7 +420,7 @@ def _advice_for_break(conflict: Conflict, item: Break, directory: str) -> str:
     # `number` and `twice` mean that both sides add the same number or the same name. In all other kinds, one side uses
     # what the other has changed, and `is_ours` is true if our side made that change.
     if item.kind == "number":
-        return wording.RENUMBER
+        return wording.renumber(conflict, [item])
     if conflict.theirs.is_base:
         return break_wording.update_from_base(conflict, directory)
     if item.kind == "twice":

@@ -88,3 +88,15 @@ def test_an_agent_is_not_told_how_to_override() -> None:
     )
     assert 'SYNAPSE_OVERRIDE="why" git commit …' in person
     assert "SYNAPSE_OVERRIDE" not in agent and "Only the user" in agent
+
+
+@pytest.mark.parametrize("held", ["web/package.json", "web/package-lock.json"])
+def test_a_manifest_and_its_lock_file_are_left_out_together(box: Box, held: str) -> None:
+    box.cwd = box.init()
+    for name in ("web/package.json", "web/package-lock.json", "package.json"):
+        box.write(name)
+    box.done("git", "add", "-A")
+    said = advised(box, conflict(held), index="index.lock", total=1)
+    assert said.endswith("belong in one commit.\nCommit the rest:  git commit -- package.json")
+    unstaged = advised(box, conflict(held), total=1).partition("git restore --staged -- ")[2]
+    assert set(unstaged.split()) == {"web/package.json", "web/package-lock.json"}

@@ -189,3 +189,12 @@ def test_the_users_changes_in_a_claimed_file_are_still_protected(box, claim_else
     box.write("src/a.py", "by the user\n")
     refusal = agent.dry_run("git reset --hard").refusal
     assert "src/a.py" in refusal and "held by ana" not in refusal
+
+
+def test_a_manifest_is_taken_back_with_its_claimed_lock_file(box, claim_elsewhere):
+    box.done("sh", "-ec", "echo {} >package.json; echo {} >package-lock.json; git add .; git commit -qm npm")
+    claim_elsewhere("package-lock.json")
+    agent = SimulatedAgent.started(box)
+    told = agent.run_script("echo >>package.json; echo >>package-lock.json; echo mine >free.py").told
+    agent.run(take_back_command(told))
+    assert box.done("git", "status", "--porcelain") == "?? free.py\n"

@@ -242,3 +242,30 @@ def test_a_landing_names_the_branches_that_its_push_conflicts_with(box, agents):
     landed = box.synapse("land", "--pr", cwd=agents[1].cwd)
     assert landed.code == 0
     assert landed.text.count("it will conflict with") == landed.text.count("it will conflict with ana in near") == 1
+
+
+@pytest.mark.parametrize("prefix", ["", "ADR-"])
+def test_only_the_later_agent_is_told_to_renumber_and_gets_a_free_number(box, agents, prefix):
+    """The first file stays the first when it is edited, and `conflicts` gives the same advice."""
+    ana, ben = agents
+    base = f"mkdir db; echo >db/{prefix}001-users.sql; git add db; git commit -qm one"
+    third = f"git switch -qc third; echo >db/{prefix}003-third.sql; git add db; git commit -qm third"
+    SimulatedAgent.started(box).run(f"{base}; {third}; git switch -q main")
+    for agent in agents:
+        agent.run("git merge -q main")
+    ana.write(f"db/{prefix}002-views.sql", "views\n")
+    advice = f"Give db/{prefix}002-cache.sql another number: take 004"
+    assert advice in ben.write(f"db/{prefix}002-cache.sql", "cache\n").told
+    assert advice in box.synapse("conflicts").out
+    told = ana.write(f"db/{prefix}002-views.sql", "more views\n").told + ana.run("true").told
+    assert "002-views.sql" in told and "another number" not in told
+    ben.run(f"mv db/{prefix}002-cache.sql db/{prefix}004-cache.sql")
+    assert box.synapse("conflicts").code == 0
+
+
+def test_a_lock_files_conflict_has_a_command_in_place_of_its_lines(agents):
+    ana, ben = agents
+    ana.write("web/package-lock.json", "by ana\n")
+    told = ben.write("web/package-lock.json", "by ben\n").told
+    assert "git checkout main -- package-lock.json && npm install --package-lock-only" in told
+    assert f"cd {ben.cwd}/web" in told and "by ana" not in told

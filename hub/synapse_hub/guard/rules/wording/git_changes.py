@@ -18,7 +18,7 @@ from typing import Any
 
 from synapse_git.agents import ended_holders, rights
 from synapse_git.agents.rights import Relation
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import package_managers, repo_paths, texts
 from synapse_git.client import gone_holders
 from synapse_git.repo import project_hooks
 from synapse_git.repo.checkout import Checkout
@@ -49,6 +49,8 @@ def explain(change: GitChange, harms: Sequence[Harm], reader: RefusedAgent) -> E
     details = [*explanation.details, *_earlier_tasks(change.work, holders)]
     if restaged := [repo_paths.show(path) for path in dict.fromkeys([*held, *holders]) if path in context.by_hook]:
         details.append(f"The project's pre-commit hook has staged {texts.few(restaged)}, and would do so again.")
+    if not context.operation.way_out:
+        details += about_companions(package_managers.companions([*held, *holders], context.listed))
     notes = []
     if change.problem and context.by_agent:
         notes.append("Only the user can override this.")
@@ -56,6 +58,17 @@ def explain(change: GitChange, harms: Sequence[Harm], reader: RefusedAgent) -> E
         notes.append(f'To override (this is logged):  {OVERRIDE}="why" {context.operation.again}')
     ways = (*explanation.ways, *_ways(change, holders, held))
     return explanation._replace(ways=ways, details=tuple(details), notes=tuple(notes))
+
+
+def about_companions(companions: Sequence[str]) -> list[str]:
+    """Explain why the advice also leaves out these manifests or lock files. Return no line if there are none."""
+    shown = texts.few([*map(repo_paths.show, companions)])
+    return [f"Leave out {shown} too: a manifest and its lock file belong in one commit."] if companions else []
+
+
+def _with_companions(left_out: Collection[str], change: ChangeContext) -> list[str]:
+    """Return ``left_out``, and the change's manifests and lock files that would not match without those files."""
+    return [*left_out, *package_managers.companions(left_out, change.listed)]
 
 
 def about_holders(change: GitChange, harms: Sequence[Harm], reader: RefusedAgent) -> list[str]:
@@ -238,7 +251,9 @@ def _ways_for_others_work(
         warning = f"Unstaging those files would also drop the {operation}'s changes to them."
         return [warning, f"To include their edit, name the files:  {add_by_name}"] if may_name else [warning]
     # `listed` has all of the change's paths, as Git spells them.
-    unclaimed = [path for path in change.listed if path not in held]
+    left_out = _with_companions(held, change)
+    unclaimed = [path for path in change.listed if path not in left_out]
+    may_name = may_name and not set(left_out).issuperset(others)
     commit_all = _commit(unclaimed, change) if len(unclaimed) <= _MAX_PATHS_FOR_AGENTS else add_by_name
     if change.index_file.endswith("/index") and not held and any(path in change.unstaged for path in others):
         refresh = add_by_name.replace(" add -- ", " add --refresh -- ", 1)
@@ -272,7 +287,7 @@ def _squash(reverted: Reverted, root: str) -> str:
 def _only_own(left_out: Sequence[str], change: ChangeContext) -> list[str]:
     """Suggest a commit of the agent's own files, without ``left_out``. Return nothing if it has no such files."""
     way = _commit_without(left_out, change)
-    own = set(change.listed).difference(left_out)
+    own = set(change.listed).difference(_with_companions(left_out, change))
     if change.index_file.endswith("/index") and not own.isdisjoint(change.unstaged):
         return [f"Commit only your own files, with their unstaged changes:  {way}"]
     return [f"Commit only your own:  {way}"] if way else []
@@ -280,6 +295,7 @@ def _only_own(left_out: Sequence[str], change: ChangeContext) -> list[str]:
 
 def _commit_without(left_out: Sequence[str], change: ChangeContext) -> str:
     """Return a command that commits the change's files except ``left_out``, or '' if no files remain."""
+    left_out = _with_companions(left_out, change)
     own = [path for path in change.listed if path not in left_out]
     # A long list of files is shorter in the form "everything except …". That form must also exclude the changed files
     # that were never part of this commit.
@@ -347,19 +363,22 @@ def brief(problem: Mapping[str, Any], here: Checkout) -> str:
 def _way_without_claimed(held: Collection[str], problem: Mapping[str, Any], change: ChangeContext) -> str:
     """Suggest a single command that lets the author commit without the claimed files."""
     index_name, total = os.path.basename(change.index_file), problem.get("changed_total", 0)
+    left_out = _with_companions(held, change)
     # The name of the index file shows the kind of commit. `synapse-git commit` uses a private index with this prefix.
     by_writer = index_name.startswith("synapse-index-")
     # Git uses `next-index-*` for a commit that names its files, and `index.lock` for one that takes all, as with `-a`.
     if by_writer or index_name.startswith("next-index-") or index_name == "index.lock":
         if len(held) == len(change.listed):
             return "Every file in this commit is claimed by someone else."
+        if len(left_out) == len(change.listed):
+            return "Nothing else is in this commit."
         # `held` may be only some of the `total` claimed files. The unclaimed ones are then unknown, and a placeholder
         # is shown.
-        unclaimed = [name for name in change.listed if name not in held] if len(held) >= total else []
+        unclaimed = [name for name in change.listed if name not in left_out] if len(held) >= total else []
         return f"Commit the rest:  {_commit_lines(unclaimed, change) if by_writer else _commit(unclaimed, change)}"
-    alone = "Nothing else is staged.\n" if len(held) == len(change.listed) else ""
+    alone = "Nothing else is staged.\n" if len(left_out) == len(change.listed) else ""
     more = f"\n{total - len(held)} more are claimed: commit again to see them." if len(held) < total else ""
-    return f"{alone}Leave it out:  {_unstage(held, problem['conflicts'], change)}{more}"
+    return f"{alone}Leave it out:  {_unstage(left_out, problem['conflicts'], change)}{more}"
 
 
 def _unstage(held: Collection[str], conflicts: Sequence[Mapping[str, Any]], change: ChangeContext) -> str:
@@ -367,6 +386,8 @@ def _unstage(held: Collection[str], conflicts: Sequence[Mapping[str, Any]], chan
     verb, recursive_option = ("rm --cached", " -r") if change.unborn else ("restore --staged", "")
     claimed = dict.fromkeys(*_paths_of_conflict(item) for item in conflicts)
     folders = [path or "." for path in claimed if any(repo_paths.covers(path, name) for name in held)]
+    # A manifest or lock file that goes with a claimed one may lie outside the claimed directories.
+    folders += [name for name in held if not any(repo_paths.covers(path, name) for path in claimed)]
     for names, option in ((held, ""), (folders, recursive_option)):
         # In a submodule, or on a case-insensitive file system, claims spell directories differently than Git does.
         git_knows_them = names is held or change.listed == change.spelled
