@@ -12,7 +12,7 @@ import os
 import subprocess
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from contextvars import ContextVar
 from functools import partial
 from typing import IO, NamedTuple
@@ -21,7 +21,7 @@ lazy import tempfile
 from synapse_git.base import layout, repo_paths
 from synapse_git.base.constants import GIT_TIMEOUT_SECONDS
 from synapse_git.base.errors import CheckoutError
-from synapse_git.repo import no_hooks
+from synapse_git.repo import git_calls, lfs_scratch, no_hooks
 lazy from synapse_git.base import trusted_programs
 lazy from synapse_git.repo import config_places, git_confinement
 
@@ -214,13 +214,18 @@ class GitProcess:
         words, env = _prepared(
             arguments, env, owns_index=owns_index, keeps_config=keeps_config, discovers=discovers, drivers=drivers
         )
-        self._child: _Child = _Child(
-            words,
-            env=env,
-            stdin=reads._child.stdout if reads else stdin or subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-        )
+        with ExitStack() as cleanup:
+            if lfs_scratch.only_looks(arguments):
+                directory = arguments[1] if arguments[0] == "-C" else "."
+                words[1:1] = cleanup.enter_context(lfs_scratch.store(directory, env))
+            self._child: _Child = _Child(
+                words,
+                env=env,
+                stdin=reads._child.stdout if reads else stdin or subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.PIPE,
+            )
+            self._cleanup = cleanup.pop_all()
         if reads and reads._child.stdout:
             reads._child.stdout.close()
             reads._child.stdout = None
@@ -236,6 +241,8 @@ class GitProcess:
         except subprocess.TimeoutExpired:
             self._kill()
             raise GitTimeout(f"{self._name()} took too long") from None
+        finally:
+            self._cleanup.close()
         status, error_text = self._child.returncode, errors.decode("utf-8", "replace").strip()
         # A filter such as git-lfs may be missing from the hub's PATH, which makes the whole command fail. That must not
         # hide the changes in all other files, so retry without filters.
@@ -260,6 +267,7 @@ class GitProcess:
         """Kill the process, unless it has already been finished."""
         if self._child.returncode is None:
             self._kill()
+        self._cleanup.close()
 
     def _kill(self) -> None:
         """Kill Git and close its pipes. They are not drained, because a child of Git may hold them open."""
@@ -270,7 +278,7 @@ class GitProcess:
 
     def _name(self) -> str:
         """Return the command's name for error messages, such as ``git status``."""
-        return f"git {git_confinement.split(self._arguments).verb}".rstrip()
+        return f"git {git_calls.split(self._arguments).verb}".rstrip()
 
 
 def start_batch(git_dir: str) -> subprocess.Popen[bytes]:

@@ -13,6 +13,11 @@ def with_clean_filter(root: str, paths: Collection[str]) -> set[str]:
     return set().union(*_by_configured_filter(root, paths).values())
 
 
+def may_lose_content(root: str, paths: Collection[str]) -> set[str]:
+    """Return the ``paths`` with a clean filter other than Git LFS, which keeps every byte. Raises: CheckoutError."""
+    return {*filtered for driver, filtered in _by_configured_filter(root, paths).items() if driver != "lfs"}
+
+
 def unconverted(root: str, paths: Collection[str]) -> set[str]:
     """Return the ``paths`` with a clean filter that the hub (our background process) does not run, or cannot run.
 

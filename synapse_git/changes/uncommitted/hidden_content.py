@@ -10,7 +10,7 @@ from synapse_git.history.recording.checkout.working_tree import WorkingTree
 
 def lossy_paths(tree: WorkingTree, paths: Collection[str]) -> set[str]:
     """Return the paths whose content would not survive being staged and checked out again. Raises: CheckoutError."""
-    contents = {path: read(tree, path) for path in filters.with_clean_filter(tree.root, paths)}
+    contents = {path: read(tree, path) for path in filters.may_lose_content(tree.root, paths)}
     present = {path: content for path, content in contents.items() if content is not None}
     if not present:
         return set()
