@@ -19,7 +19,7 @@ from synapse_git.landing.destinations import downloads
 from synapse_git.landing.model import steps
 from synapse_git.landing.model.outcome import NotLanded, Reason
 from synapse_git.landing.model.steps import Done
-from synapse_git.repo import git
+from synapse_git.repo import git, own_fetches
 from synapse_git.repo.remotes import RemoteBranch
 
 _FETCH_TIMEOUT_S = 120.0
@@ -158,7 +158,10 @@ class Network:
 
     def _fetch(self, directory: str, remote: str, refspec: str) -> Done:
         options = ("--quiet", "--no-tags", "--no-write-fetch-head", "--no-auto-maintenance", "--no-prune")
-        return self._git(directory, _FETCH_TIMEOUT_S, "fetch", *options, "--refmap=", "--", remote, refspec)
+        # `own_fetches` needs a marked reflog entry, also in a repository that keeps no reflogs.
+        fetch = ("-c", "core.logAllRefUpdates=true", "fetch", *options, "--refmap=", "--", remote, refspec)
+        return self._git(directory, _FETCH_TIMEOUT_S, *fetch, GIT_REFLOG_ACTION=own_fetches.REFLOG_ACTION)
 
-    def _git(self, directory: str, timeout_s: float, *arguments: str) -> Done:
-        return run([git.program(self._env), *arguments], directory, self._env, None if self._attended else timeout_s)
+    def _git(self, directory: str, timeout_s: float, *arguments: str, **variables: str) -> Done:
+        env = self._env | variables
+        return run([git.program(env), *arguments], directory, env, None if self._attended else timeout_s)
