@@ -5,9 +5,11 @@ user through the hub's log.
 """
 
 import os
+from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.commit_lists import Commit
 from synapse_git.views import lost_commits
 from synapse_git.views.lost_commits import LostCommits
 from synapse_hub.core.commands import RecordEvent
@@ -17,6 +19,8 @@ from synapse_hub.guard.sessions.notices import Notices
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.watch.histories import Histories
 from synapse_hub.writer import Hub
+
+_MAX_NAMED_COMMITS = 5
 
 
 def report(
@@ -47,6 +51,19 @@ def report(
         approved=loss.approved,
     )
     hub.transact(RecordEvent(event))
+
+
+def tell_of_own_reset(notices: Notices, loss: LostCommits, commits: Sequence[Commit]) -> None:
+    """Tell the agent which of its own commits its reset has dropped. Raises: CheckoutError.
+
+    The agent may do that, so nothing is recorded, and the user is not told.
+    """
+    named = [f'{commit.id[:12]} "{texts.safe(commit.subject)}"' for commit in commits]
+    notices.add(
+        loss.agent,
+        f"synapse-git: The branch {texts.safe(loss.branch)} was reset, and no longer has unpushed work of yours: "
+        f"{texts.few(named, _MAX_NAMED_COMMITS)}. If you meant that, go on. {loss.way_back()}",
+    )
 
 
 def report_unchecked(notices: Notices, agent: str, branch: str, tip: str) -> None:

@@ -215,12 +215,18 @@ class MovedBranches:
             # but this move was not predicted.
             is_deliberate = evidence in (MoveEvidence.TYPED, MoveEvidence.UNFORESEEN)
             commits = dropped_commits.unpushed(here.root, branch, move.tip)
-            victims = _victims(ctx, here, branch, commits, existed_before, is_deliberate=is_deliberate)
-            if not victims:
+            victims, own = _victims(ctx, here, branch, commits, existed_before, is_deliberate=is_deliberate)
+            # A rebase or a deletion says what it drops. A reset, as to a wrong FETCH_HEAD, does not.
+            if move.by_rebase or not move.target:
+                own.clear()
+            if not victims and not own:
                 continue
             # Search the checkout's files for the content too, unless the branch was deleted.
             remains = Remains(new_tips, new_stashes, in_files=bool(move.target), by_rebase=move.by_rebase)
             gone = dropped_commits.with_lost_content(here.root, commits, move.target, remains)
+            if own_lost := {commit: {ctx.agent} for commit in gone if commit.id in own}:
+                own_loss = _loss(ctx.agent, here, move, own_lost, approved=True)
+                commit_loss_reports.tell_of_own_reset(self._sessions.notices, own_loss, [*own_lost])
             lost = {commit: victims[commit.id] for commit in gone if commit.id in victims}
             if lost:
                 is_approved = is_deliberate and self._was_drop_approved(before, lost)
@@ -281,8 +287,10 @@ def _victims(
     existed_before: Collection[str],
     *,
     is_deliberate: bool,
-) -> dict[str, set[str]]:
-    """Return, by commit, the names of those who would miss it. The name '' stands for the user.
+) -> tuple[dict[str, set[str]], set[str]]:
+    """Return the names of those who would miss each commit, and the agent's own commits that it dropped deliberately.
+
+    The name '' stands for the user.
 
     Args:
         existed_before: the commits that the branch had before the call, and the originals of which they are
@@ -291,6 +299,7 @@ def _victims(
     """
     originals = commit_owners.originals(ctx, here, branch, commits)
     victims: dict[str, set[str]] = {}
+    own: set[str] = set()
     for commit, lost in commit_owners.lost_originals(ctx, here, originals, dropped_commits.ALL_REFS).items():
         for original in set(lost).intersection(existed_before):
             owner = ctx.hurt_by_dropping(here, original)
@@ -298,7 +307,9 @@ def _victims(
                 victims.setdefault(commit, set()).add(owner.name)
             elif not is_deliberate:
                 victims.setdefault(commit, set()).add(ctx.agent)
-    return victims
+            elif owner == OWN:  # a subagent has heard of its parent's commits before the call
+                own.add(commit)
+    return victims, own
 
 
 def _loss(agent: str, here: Checkout, move: _Move, lost: Mapping[Commit, set[str]], *, approved: bool) -> LostCommits:

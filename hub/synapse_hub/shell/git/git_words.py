@@ -15,6 +15,7 @@ from synapse_hub.shell.model.limits import MAX_PATH_CHARACTERS
 
 _GLOBAL_OPTIONS_WITH_VALUE = ("-C", "-c", "--git-dir", "--work-tree", "--namespace", "--config-env", "--super-prefix")
 _STRATEGY = "X= strategy= strategy-option="
+_DEPTH = "depth= deepen= shallow-since= shallow-exclude="
 _PROGRESS = "continue skip abort quit"
 _PICK = f"m= S? mainline= {_STRATEGY} {_PROGRESS}"
 _BY_HISTORY = "merged= no-merged= contains= no-contains="
@@ -35,12 +36,12 @@ _OPTIONS = {
     "config": "f= t= file= type= default= comment= value= unset unset-all remove-section rename-section worktree "
     "get get-all get-regexp",
     "diff": "diff-filter=",
-    "fetch": "j= o= depth= force update-head-ok",
+    "fetch": f"j= o= {_DEPTH} force update-head-ok",
     "for-each-ref": f"format= sort= count= {_BY_HISTORY}",
     "history": "dry-run update-refs= empty= reedit-message",
     "merge": f"m= F= s= S? message= file= into-name= autostash no-autostash ff ff-only {_STRATEGY} {_PROGRESS}",
     "mv": "force dry-run",
-    "pull": f"s= j= depth= rebase no-rebase autostash no-autostash dry-run ff ff-only {_STRATEGY}",
+    "pull": f"s= j= {_DEPTH} rebase no-rebase autostash no-autostash dry-run ff ff-only {_STRATEGY}",
     "push": "o= push-option= repo= force force-with-lease delete mirror dry-run all branches tags prune",
     "read-tree": "reset prefix= index-output= dry-run recurse-submodules",
     "rebase": f"s= x= C= onto= exec= autostash no-autostash edit-todo show-current-patch {_STRATEGY} {_PROGRESS}",

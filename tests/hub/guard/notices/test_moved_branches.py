@@ -105,7 +105,33 @@ def test_an_agents_commit_with_the_users_edits_is_protected_as_theirs(box, repo,
     assert verdicts(agent, *drops) == ["allow", "ask", "ask"]
 
 
-def test_dropping_ones_own_commit_is_reported_only_if_a_script_did_it(agent):
+def test_an_agent_hears_which_of_its_commits_its_reset_has_dropped(box, repo, agent):
+    agent.run("git switch -qc about origin/main")
+    agent.run(OWN_COMMIT)
+    commit = sh(box, repo, "git rev-parse HEAD").strip()
+    told = agent.run("git fetch -q && git reset -q --hard FETCH_HEAD").told
+    assert f'unpushed work of yours: {commit[:12]} "own"' in told
+    status = box.synapse("status", "--json", cwd=repo).json()
+    assert "loss" not in [item["kind"] for item in status["needs_you"]]
+    agent.run(way_back(told))
+    assert (repo / "own.py").exists()
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "git reset -q --soft HEAD~1",
+        "git commit -q --amend -m other",
+        "git push -q origin HEAD:about && git reset -q --hard HEAD~1",
+    ],
+)
+def test_an_agent_hears_nothing_of_its_commit_whose_changes_survive(agent, line):
+    agent.run("git switch -qc about origin/main")
+    agent.run(OWN_COMMIT)
+    assert "work of yours" not in agent.run(line).told
+
+
+def test_dropping_ones_own_commit_is_a_loss_only_if_a_script_did_it(agent):
     agent.run(OWN_COMMIT)
     told = agent.run_script("git reset -q --hard HEAD~1").told
     assert "dropped work of yours" in told

@@ -7,6 +7,7 @@ asked.
 from collections.abc import Iterable
 
 from synapse_git.agents.rights import Relation, Verb
+from synapse_hub.guard.calls.checks import history_accidents
 from synapse_hub.guard.denial import Explanation
 from synapse_hub.guard.rules import enforcement
 from synapse_hub.guard.rules.model.check_context import CheckContext
@@ -20,7 +21,7 @@ _IF_MEANT = "If you do mean this, repeat the call. It is refused only this once.
 def first_refusal(ctx: CheckContext, findings: Iterable[Finding]) -> Explanation | None:
     """Explain the first likely accident that the agent has not been warned about, and remember the warning.
 
-    Return None if there is no such finding.
+    Return None if there is none. Raises: CheckoutError.
     """
     for finding in findings:
         harms: tuple[Harm, ...] = ()
@@ -43,4 +44,7 @@ def first_refusal(ctx: CheckContext, findings: Iterable[Finding]) -> Explanation
             notices.remember(ctx.agent, keys)
             explanation = reasons.of(Objection(finding, harms), enforcement.reader(ctx.sessions, ctx.agent))
             return explanation.with_notes(_IF_MEANT)
+    for accident in history_accidents.find(ctx):
+        if ctx.sessions.notices.remember_if_new(ctx.agent, accident.key):
+            return accident.explanation.with_notes(_IF_MEANT)
     return None
