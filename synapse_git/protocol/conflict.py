@@ -32,6 +32,9 @@ unfetched: our changes are pushed, and the other side is on a newer base, which 
 unclear_base: a side's base could be any of several branches, so the two sides may never be merged together.
 """
 
+PushState = Literal["", "not pushed", "partly pushed", "pushed"]
+"""Whether a fetch can bring a side's changes to some files. It is '' where that is not known."""
+
 Lines = tuple[tuple[int, int], ...]
 """Ranges of lines in the current version of a file. Each is its first and last line, counted from 1."""
 
@@ -70,6 +73,11 @@ class Party(msgspec.Struct, frozen=True):
     @property
     def is_base(self) -> bool:
         return self.kind == "main"
+
+    @property
+    def name_on_remote(self) -> str:
+        """The branch's name without a remote, such as ``cart`` for ``origin/cart``."""
+        return self.branch.partition("/")[2] if self.kind == "fetched" else self.branch
 
 
 class Clash(msgspec.Struct, frozen=True):

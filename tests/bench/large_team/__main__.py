@@ -24,7 +24,7 @@ from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import InstalledHooks
 from tests.support.box import Box
 
-PHASES = ("claim", "idle", "busy", "renew", "conflicts", "join", "restart")
+PHASES = ("claim", "idle", "busy", "renew", "conflicts", "prompts", "join", "restart")
 
 
 def measure(root, installation, options, record):
@@ -38,13 +38,13 @@ def measure(root, installation, options, record):
         joined = join(real, *start_team(owner, "--edits", "warn", "--remote", origin))
         assert joined.code == 0, joined.text
         real.done("synapse-git", "agents", "install", "claude", "--user")
-        SimulatedAgent.started(real, route=InstalledHooks)
+        agent = SimulatedAgent.started(real, route=InstalledHooks)
 
         numbers = range(options.members - 1)
         enrolment = Enrolment(owner, len(numbers))
         version = owner.synapse("hub", "status", "--json").json()["version"]
         members = [Member(number, enrolment, commits, version) for number in numbers]
-        uvloop.run(Team(owner, real, newcomer, members, record).measure(options.phases))
+        uvloop.run(Team(owner, real, agent, newcomer, members, record).measure(options.phases))
 
 
 def main():

@@ -1,18 +1,21 @@
 """The phases of the benchmark, which run among a real owner, a real member and many simulated members."""
 
 import asyncio
+import itertools
 import time
 from contextlib import asynccontextmanager, contextmanager
 from types import SimpleNamespace
 
 import psutil
 
+from tests.bench.large_team import project
 from tests.bench.large_team.member import Member
-from tests.bench.measure import hub_processor_s
+from tests.bench.measure import hub_processor_s, medians
 from tests.hub.team.hosts import invite, join
 
 REPORT_EVERY_S = 30
 CLAIMS = 20
+PROMPTS = 30
 WAVE = 20
 PATIENCE_S = 300
 
@@ -20,11 +23,13 @@ PATIENCE_S = 300
 class Team:
     """Runs the phases and reports each figure through ``record(name, value)``.
 
-    ``owner``, ``real`` and ``newcomer`` are hosts with real hubs. ``members`` are simulated.
+    ``owner``, ``real`` and ``newcomer`` are hosts with real hubs. ``members`` are simulated. ``agent`` works on
+    ``real``.
     """
 
-    def __init__(self, owner, real, newcomer, members, record):
+    def __init__(self, owner, real, agent, newcomer, members, record):
         self._owner, self._real, self._newcomer = owner, real, newcomer
+        self._agent = agent
         self._members = members
         self._record = record
 
@@ -70,6 +75,24 @@ class Team:
     async def conflicts(self):
         listed = await asyncio.to_thread(self._real.done, "synapse-git", "conflicts")
         self._record("lines that `conflicts` prints", len(listed.splitlines()))
+
+    async def prompts(self):
+        """Time a prompt's hook. Each prompt with an issue names a new one, so no answer is cached."""
+
+        def asking(text, first_number):
+            numbers = itertools.count(first_number)
+            return lambda: self._agent.event("UserPromptSubmit", prompt=text.format(next(numbers)))
+
+        await asyncio.to_thread(project.add_fetched_branches, self._real, range(7000, 7010 + PROMPTS))
+        prompts = {
+            "no issue": asking("Fix the {} tests", 10),
+            "an issue without a branch": asking("Fix #{}", 9000),
+            "the issue of a member's branch": asking("Fix #{}", 10),
+            "the issue of a fetched branch": asking("Fix #{}", 7000),
+        }
+        pauses = dict.fromkeys(prompts, lambda: time.sleep(0.1))
+        for name, seconds in (await asyncio.to_thread(medians, prompts, PROMPTS, pauses)).items():
+            self._record(f"the hook of a prompt with {name}, ms", seconds * 1e3)
 
     async def renew(self):
         with self._usage() as used:

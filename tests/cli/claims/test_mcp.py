@@ -36,6 +36,7 @@ def test_an_agent_without_hooks_claims_and_sends_messages_through_tools(box: Box
             said["tools"] = " ".join(tool.name for tool in (await client.list_tools()).tools)
             said["free"] = await call("claim", paths=["src/a.py"], note="new form")
             said["claimed"] = await call("claim", paths=[str(repo / "src/b.py")])
+            said["check"] = await call("check", paths=["src/b.py"])
             said["conflicts"] = await call("conflicts")
             said["sent"] = await call("send", message="when are you done?", to="ana")
             box.done("synapse-git", "send", "--to", "mcp-1", "at noon", agent="ana")
@@ -47,9 +48,10 @@ def test_an_agent_without_hooks_claims_and_sends_messages_through_tools(box: Box
             said["released"] = await call("release")
 
     asyncio.run(work())
-    assert said["tools"] == "claim release status conflicts send inbox checkpoint handoff"
+    assert said["tools"] == "claim release check status conflicts send inbox checkpoint handoff"
     assert "as mcp-1 until" in said["free"]
     assert said["claimed"].startswith("refused: ") and "ana" in said["claimed"]
+    assert "held by ana" in said["check"]
     assert said["conflicts"] == "The only worktree merges cleanly"
     assert "at noon" in said["inbox"] and "at noon" not in said["again"]
     assert "new form" in said["status"] or "mcp-1" in said["status"]

@@ -6,7 +6,7 @@ Most notices are stored with a key, so that the agent gets each only once.
 
 import os
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from synapse_git.agents import agent_names
@@ -79,17 +79,9 @@ class Briefing:
             if not self._notices.has_told(agent, problem):
                 self._notices.say(agent, f"synapse-git: {problem}", [problem])
 
-    def others_at_work(self, agent: str, home: Checkout, introduced: Collection[str]) -> list[str]:
-        """Return lines of text that list the claims of others that count in ``home``.
-
-        The agent already knows about the ``introduced`` agents. Claims that they got just by editing files are left
-        out.
-        """
-        claims = []
-        for claim in self._claims_of_others(agent, home):
-            is_known = claim.owner in introduced and claim.kind is ClaimKind.AUTOMATIC
-            if not is_known:
-                claims.append(claim)
+    def others_at_work(self, agent: str, home: Checkout) -> list[str]:
+        """Return lines of text that list the typed claims of others that count in ``home``."""
+        claims = [*self._claims_of_others(agent, home)]
         if not claims:
             return []
         # An empty text only marks these claims as reported. The caller delivers the lines.
@@ -97,36 +89,36 @@ class Briefing:
         return self._listing(agent, home, claims)
 
     def new_claims(self, agent: str, home: Checkout) -> None:
-        """Tell the agent once about each explicit claim that others have made since its session began."""
-        explicit = {_key(claim): claim for claim in self._claims_of_others(agent, home) if _is_explicit(claim)}
+        """Tell the agent once about each claim that others have typed since its session began."""
+        typed = {_key(claim): claim for claim in self._claims_of_others(agent, home)}
         # Forget the claims that have ended, so that the agent hears if one is taken again.
         for tree in (tree_key("", home.tree()), tree_key(home.namespace(), "")):
             told = self._notices.told_keys(agent, f"claim {tree} ")
-            self._notices.forget_key(agent, *(key for key in told if key not in explicit))
-        if new := {key: claim for key, claim in explicit.items() if not self._notices.has_told(agent, key)}:
+            self._notices.forget_key(agent, *(key for key in told if key not in typed))
+        if new := {key: claim for key, claim in typed.items() if not self._notices.has_told(agent, key)}:
             self._notices.say(agent, "\n".join(self._listing(agent, home, [*new.values()])), new)
 
     def _claims_of_others(self, agent: str, home: Checkout) -> Iterator[Claim]:
-        """Yield the claims that were taken in ``home``, the user's, and the explicit ones that count in all worktrees.
+        """Yield the typed claims that were taken in ``home``, the user's, and those that count in all worktrees.
 
         Leave out those under which the agent may work: its own, those of the agents and runs that have started it, and
         those that it would inherit.
         """
         machine, starters = self._services.claims, self._sessions.actors.starters(agent)
         claims = {claim.key: claim for claim in machine.in_worktree(home.tree())}
-        claims |= {claim.key: claim for claim in machine.of_all_machines(home.namespace()) if _is_explicit(claim)}
+        claims |= {claim.key: claim for claim in machine.of_all_machines(home.namespace())}
         claims |= {claim.key: claim for claim in self._claims.persons.in_other_worktrees(home)}
         for claim in inheritance.inheritable(self._services, self._sessions, agent, home):
             claims.pop(claim.key, None)
-        for claim in claims.values():
+        for claim in filter(_is_typed, claims.values()):
             is_starters = any(agent_names.related(claim.owner, starter) for starter in starters)
-            if not (claim.revoked or claim.is_lockable_here or is_starters or self._sessions.is_held_for(agent, claim)):
+            if not (claim.revoked or is_starters or self._sessions.is_held_for(agent, claim)):
                 yield claim
 
     def _listing(self, agent: str, home: Checkout, held: Sequence[Claim]) -> list[str]:
         """Return lines that describe the claims in ``held`` by holder, up to a limit, and say what to do about them."""
         by_holder = defaultdict[str, list[Claim]](list)
-        for claim in sorted(held, key=_is_explicit, reverse=True):
+        for claim in held:
             by_holder[claim.owner].append(claim)
         lines = [f"{introduction.address(self._notices, agent)} Others have claimed these files:"]
         persons = self._claims.persons
@@ -136,10 +128,8 @@ class Briefing:
                 lines.append("  That is your user, who is asked to approve if you edit there with your edit tool.")
         if len(by_holder) > _MOST_OTHERS:
             lines.append(f"  and {len(by_holder) - _MOST_OTHERS} more: synapse-git status")
-        if paths := _paths(home, [claim for claim in held if _is_explicit(claim) and not persons.is_persons(claim)]):
+        if not all(map(persons.is_persons, held)):
             lines.append("Do not change a claimed file, not even by a script: you could not commit it.")
-            is_one_file = len(paths) == 1 and not os.path.isdir(os.path.join(home.outer.root, paths[0]))
-            lines.append(claim_wording.how_to_wait(self._sessions, agent, home, paths if is_one_file else ()))
         return lines
 
     def _environment(self, agent: str, here: Checkout) -> None:
@@ -179,8 +169,9 @@ def _key(claim: Claim) -> str:
     return f"claim {claim.tree} {claim.owner} {claim.task_id} {paths}"
 
 
-def _is_explicit(claim: Claim) -> bool:
-    return claim.kind is ClaimKind.EXPLICIT
+def _is_typed(claim: Claim) -> bool:
+    """Return true if somebody has asked for the claim. The agent hears of other claims when they stop its edit."""
+    return claim.kind is ClaimKind.EXPLICIT and not claim.is_lockable
 
 
 def _paths(home: Checkout, claims: Sequence[Claim]) -> list[str]:

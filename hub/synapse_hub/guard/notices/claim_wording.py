@@ -35,20 +35,10 @@ def describe(claims: Sequence[Claim], paths: Sequence[str], now: float) -> list[
 
 
 def how_to_wait(sessions: Sessions, agent: str, here: Checkout, files: Sequence[str]) -> str:
-    """Return the advice to wait for ``files``, which ends with the command.
-
-    ``files`` is empty if only the agent knows which files it needs. The agent then gets a pattern, which must not look
-    like a command that it can paste.
-    """
-    wait = PrintedWait(here.outer.root, tuple(files) or ("FILE",), reserves_for=agent)
+    """Return the advice to wait for ``files``, which ends with the command."""
+    wait = PrintedWait(here.outer.root, tuple(files), reserves_for=agent)
     # Some agents are woken when a command in their background ends. Our hook lets such an agent run the wait there
     # without asking the user. Any other agent has to wait in the foreground, and so only briefly.
-    can_wait_in_background = sessions.is_woken(agent)
-    if files and can_wait_in_background:
+    if sessions.is_woken(agent):
         return background_waits.advice(wait.command)
-    if files:
-        return background_waits.short_advice(wait.operands)
-    if can_wait_in_background:
-        pattern = f"`synapse-git` with the arguments `{wait.command.removeprefix('synapse-git ')}`"
-        return background_waits.advice(f"{pattern}. Replace only FILE, by the paths that you need.")
-    return f"Do your other work first, or wait with `check --wait 100s {wait.operands}` of `synapse-git`."
+    return background_waits.short_advice(wait.operands)

@@ -30,6 +30,7 @@ from synapse_hub.guard.dialects.agent_event import Moment
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.notices import excerpts
 from synapse_hub.guard.notices.conflict_quotes import ConflictQuotes
+from synapse_hub.guard.notices.same_issue import SameIssue
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.history_services.conflict_watch import ConflictWatch
 
@@ -54,11 +55,12 @@ class ConflictNotices:
     it gets a one-line reminder. Methods may raise `CheckoutError`.
     """
 
-    def __init__(self, sessions: Sessions, work: WorkOwners, watch: ConflictWatch) -> None:
+    def __init__(self, sessions: Sessions, work: WorkOwners, watch: ConflictWatch, same_issue: SameIssue) -> None:
         self._sessions = sessions
         self._work = work
         self._notices = sessions.notices
         self._watch = watch
+        self._same_issue = same_issue
         # By agent: the roots of the worktrees in which it last wrote.
         self._places: dict[str, dict[str, None]] = {}
         # The agents that have just committed or pushed, and have not been reminded of their conflicts yet.
@@ -72,6 +74,7 @@ class ConflictNotices:
             places = self._places.setdefault(agent, {})
             places[here.outer.root] = None
             trim(places, _MAX_WORKTREES)
+            self._same_issue.note_write(agent, here.outer)
         trim(self._places, _MAX_AGENTS)
 
     def tell_again(self, agent: str) -> None:
@@ -80,29 +83,33 @@ class ConflictNotices:
         trim(self._publishing, _MAX_AGENTS)
 
     def tell(self, run: HookRun, lines: LineClaims) -> None:
-        """Add the agent's new conflicts, and any reminders, to the answer to this hook."""
+        """Add the agent's new conflicts, any reminders, and the branches for its issue to the answer to this hook."""
         # A new session may reuse the name of an earlier one, so forget that session's worktrees.
         if run.event.moment is Moment.START:
             self._places.pop(run.agent, None)
         # For a submodule, `outer` is the outermost superproject. Otherwise it is the checkout itself.
         home = run.home.outer if run.home else None
-        if home and not self._tell_of(run.agent, home, "", lines):
-            return
+        if home:
+            found = self._watch.of(home.common_dir).findings_for(home, self._same_issue.wanted(run.agent))
+            self._same_issue.tell(run, home, found.changes if found else None)
+            if found is None:
+                return
+            self._tell_of(run.agent, home, found.conflicts, "", lines)
         for root in list(self._places.get(run.agent, ())):
             if (home and root == home.root) or not os.path.lexists(f"{root}/.git"):
                 continue
-            if here := run.checkouts.around(root):
-                self._tell_of(run.agent, here, root, lines)
+            here = run.checkouts.around(root)
+            if here and (found := self._watch.of(here.common_dir).findings_for(here, None)):
+                self._tell_of(run.agent, here, found.conflicts, root, lines)
         self._publishing.pop(run.agent, None)
 
-    def _tell_of(self, agent: str, here: Checkout, directory: str, lines: LineClaims) -> bool:
-        """Report the conflicts of the worktree ``here``. Return false if they have not been computed yet.
+    def _tell_of(
+        self, agent: str, here: Checkout, conflicts: Sequence[Conflict], directory: str, lines: LineClaims
+    ) -> None:
+        """Report the new ones among the ``conflicts`` of the worktree ``here``.
 
         ``directory`` is the root of ``here``, or '' if the agent is working in it.
         """
-        conflicts = self._watch.of(here.common_dir).conflicts_of(here)
-        if conflicts is None:
-            return False
         prefix = f"{_KEY}{here.tree()} "
         told = set(self._notices.told_keys(agent, prefix))
         ended = self._just_ended(agent, prefix, conflicts, told)
@@ -120,7 +127,7 @@ class ConflictNotices:
         self._notices.forget_key(agent, *(told - keys_to_keep))
         told_earlier, told = told, told & keys_to_keep
         if len(told) >= _MAX_KEYS:
-            return True
+            return
         new_conflicts, reminders, keys = [], [], list[str]()
         for conflict in conflicts:
             untold = [item for item in _items(conflict) if prefix + _key(conflict, item) not in told]
@@ -137,7 +144,6 @@ class ConflictNotices:
                 keys += [prefix + _key(conflict, item) for item in own_items]
         if keys:
             self._notices.say(agent, self._text(agent, here, directory, new_conflicts, reminders), keys[:_MAX_KEYS])
-        return True
 
     def _just_ended(self, agent: str, prefix: str, conflicts: Sequence[Conflict], told: Collection[str]) -> list[Clash]:
         """Remember the current clashes, and return the reported ones that have gone since the previous hook."""

@@ -6,7 +6,6 @@ it already knows about. Start at `Neighbours.news`.
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from typing import NamedTuple
 
 from synapse_git.agents import agent_names, agent_tasks, ended_holders
 from synapse_git.agents.agent_names import session_of
@@ -33,17 +32,6 @@ _MAX_NAMED = 3
 _MAX_FILES = 4
 
 
-class NeighbourNews(NamedTuple):
-    """What to tell an agent about the other agents in its checkout.
-
-    Attributes:
-        introduced: the agents whose changed files have been reported to it, in ``lines`` or earlier.
-    """
-
-    lines: list[str]
-    introduced: Collection[str]
-
-
 class Neighbours:
     """Introduces agents to each other. The cost of `news` depends on the changes since the agent's bookmark."""
 
@@ -52,7 +40,7 @@ class Neighbours:
         self._sessions = sessions
         self._work = work
 
-    def news(self, agent: str, here: Checkout, *, after_commit: bool = False) -> NeighbourNews:
+    def news(self, agent: str, here: Checkout, *, after_commit: bool = False) -> list[str]:
         """Return what ``agent`` does not know yet about the other agents in ``here``. Raises: CheckoutError.
 
         ``after_commit`` means that the agent has just run ``synapse-git commit``, whose output already says whose
@@ -88,7 +76,7 @@ class Neighbours:
             lines.append(f"synapse-git: {loss_wording.rejection(_few(rewound))}")
         # With `passes_news`, the bookmark is stored only once this answer has been delivered.
         notices.move_bookmark(agent, here.root, bookmark, passes_news=bool(is_new or lines or newcomers or changes))
-        return NeighbourNews(lines, bookmark.with_files)
+        return lines
 
     def _working_sessions(self, agent: str, here: Checkout, besides: Collection[str]) -> Iterator[str]:
         """Yield the other sessions in ``here`` that are working on a prompt, and so may write at any moment."""

@@ -59,12 +59,12 @@ def test_a_starting_session_is_notified_of_others_claims(box: Box, harness: str,
     """A session that is alone gets no message."""
     assert SimulatedAgent(box, project, "s1", program=harness, route=InstalledHooks).start_session().text == FREE
     claim(box, "ana", "docs", task="guide")
-    first, second, rule, wait = (
+    first, second, rule = (
         SimulatedAgent(box, project, "s2", program=harness, route=InstalledHooks).start_session().text.splitlines()
     )
     assert first.startswith("synapse-git: Others have claimed these files")
     assert second == "  ana: docs (for another 59 min)"
-    assert "not even by a script" in rule and "--wait" in wait
+    assert "not even by a script" in rule
 
 
 @pytest.mark.parametrize("harness", variants(AGENT_PROGRAMS, short=["claude", "codex", "copilot"]))

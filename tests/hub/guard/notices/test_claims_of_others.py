@@ -33,7 +33,7 @@ def test_a_new_claim_is_told_once_at_the_next_prompt(box, claim_elsewhere):
     claim_elsewhere("src/a.py", "-t", "split", "--note", "splitting the basket")
     told = prompt(agent)
     assert "ana: src/a.py (for another" in told and "\n  > splitting the basket\n" in told
-    assert told.endswith(f"synapse-git check --wait 100s src/a.py -C {box.cwd}")
+    assert told.endswith("you could not commit it.") and "--wait" not in told
     claim_elsewhere("src/a.py", "-t", "split")
     assert prompt(agent) == agent.run("true").told == ""
 
@@ -78,19 +78,14 @@ def test_notes_are_quoted_and_cut_and_only_three_holders_are_listed(box, repo):
     assert "  and 2 more: synapse-git status" in lines
 
 
-def test_the_printed_wait_runs_without_approval(box, claim_elsewhere):
+@pytest.mark.parametrize("claimed", ["src/a.py", "src"])
+def test_the_wait_comes_with_the_refusal_and_runs_without_approval(box, claim_elsewhere, claimed):
     box.done("synapse-git", "agents", "install", "claude")
     agent = attended(box)
-    claim_elsewhere("src/a.py")
-    assert agent.dry_run(re.search(r"synapse-git claim .*--wait.*", prompt(agent))[0]).permitted
-
-
-def test_the_wait_for_a_file_in_a_claimed_folder_runs_without_approval(box, claim_elsewhere):
-    box.done("synapse-git", "agents", "install", "claude")
-    agent = attended(box)
-    claim_elsewhere("src")
-    arguments = re.search(r"with the arguments `(.*)`", prompt(agent))[1]
-    assert agent.dry_run(f"synapse-git {arguments.replace('FILE', 'src/a.py')}").permitted
+    claim_elsewhere(claimed)
+    assert "--wait" not in prompt(agent)
+    refusal = agent.write("src/a.py", check=False).refusal
+    assert agent.dry_run(re.search(r"synapse-git claim .*--wait.*", refusal)[0]).permitted
 
 
 @pytest.mark.parametrize(
