@@ -412,8 +412,16 @@ def written(lines: Sequence[Line], writer: Writer, texts: Sequence[bytes], place
 def hunks_at(places: Sequence[Place], old: Sequence[bytes], new: Sequence[bytes]) -> list[Hunk] | None:
     """Return the hunks that turn ``old`` into ``new`` at the given places, or None if ``places`` do not fit.
 
-    Each place is the start and end of a range in ``old``, and the number of lines that replace the range.
+    Each place is the start and end of a range in ``old``, and the number of lines that replace the range. The places
+    may have been found in a longer version of the file, and then do not fit even if they give the right text:
+
+    >>> hunks_at([(1, 2, 0)], [b"a", b"b"], [b"a"])
+    [Hunk(start=1, end=2, new=[])]
+    >>> hunks_at([(1, 3, 0)], [b"a", b"b"], [b"a"]) is None
+    True
     """
+    if any(end > len(old) for _, end, _ in places):
+        return None
     hunks, rebuilt, done = [], list[bytes](), 0
     for start, end, count in places:
         rebuilt += old[done:start]

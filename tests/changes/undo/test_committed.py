@@ -146,6 +146,16 @@ def test_undoing_a_line_edited_after_its_commit_becomes_the_users_change(box):
     assert "f(1" not in repo.synapse("diff", "ana")
 
 
+def test_a_turn_that_appends_before_and_after_its_commit_is_undone_whole(box):
+    repo = committed_turn(box, "echo committed >>f")
+    repo.run("ana", "echo uncommitted >>f")
+    repo.edit("ben", "f", "line 3", "by ben")
+    assert not undo(repo).left
+    assert repo.read("f") == numbered().replace("line 3", "by ben")
+    assert "-committed" in repo.synapse("diff", "you")
+    assert "committed" not in repo.synapse("diff", "ben")
+
+
 def test_the_users_draft_is_not_mistaken_for_the_turns_deleted_copy(box):
     repo = Recorded(box, {"other": "other\n"})
     repo.run("you", "seq 100 110 >draft")
