@@ -9,6 +9,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache
+from itertools import chain, takewhile
 
 from msgspec.structs import replace
 
@@ -16,7 +17,7 @@ from synapse_git.history.lines import equal_blocks
 from synapse_git.history.lines.carried_removals import Removal
 from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.line_order import overlap
-from synapse_git.history.lines.line_owners import FRESH, Line, Undone
+from synapse_git.history.lines.line_owners import FRESH, Line, Undone, is_changed
 from synapse_git.history.lines.writers import NOBODY, Writer, Writers
 from synapse_git.history.recording.drafts import Draft, recorded_content
 from synapse_git.history.storage import file_owners
@@ -65,6 +66,12 @@ class _EditedFile:
                 if self.lines[near].text == text:
                     return True
         return False
+
+    def has_removed_from_head(self, text: bytes, index: int) -> bool:
+        """Return true if ``text`` is among the removed lines of HEAD anywhere in the hunk at ``index``."""
+        above = takewhile(is_changed, reversed(self.lines[:index]))
+        below = takewhile(is_changed, self.lines[index:])
+        return any(near.text == text and not near.added_by for near in chain(above, below))
 
     def result(self) -> list[Line]:
         lines: list[Line] = []
@@ -163,6 +170,9 @@ class MovedOwners:
         destination, line = self._file(path), removal.line
         # The record is already there if the whole file has moved, or if the block is back at its old place.
         if destination.has_removal(text, below):
+            return
+        # If a file has its name back, the record need not be adjacent: `-a -b +A +B` was cut as `-a +A -b +B`.
+        if destination.in_head and not self.lines(source) and destination.has_removed_from_head(text, below):
             return
         # If the whole file was moved and reindented, the record has come along with its old indentation. Replace it.
         if not self.lines(source):

@@ -1,7 +1,10 @@
 """Test undoing changes in which a file name passes from one file to another, as in a swap or a chain of renames."""
 
+from collections import Counter
+
 import pytest
 
+from synapse_git.changes.uncommitted.checkout_work import Work, names_of
 from tests.changes.recorded import Recorded, numbered
 from tests.changes.undo.watched import Watched
 from tests.faults.scale import variants
@@ -121,3 +124,53 @@ def test_a_file_that_the_user_gave_a_reused_name_stays_theirs_when_an_agent_move
     assert "+first of b" in repo.synapse("diff", "you", "--", "a")
     assert not repo.undo("ana").done
     assert repo.read("a") == "first of b\nsecond of b\n"
+
+
+# The calls with which an agent uses the name a again, and those with which it puts the files back by itself.
+REUSES = {
+    "stub": (["git mv a old", "echo stub >a"], ["mv old a"]),
+    "chain": (["git mv a old", "git mv b a"], ["mv a b", "mv old a"]),
+    "chain in one call": (["git mv a old; git mv b a"], ["mv a b", "mv old a"]),
+    "swap": (["git mv a old", "git mv b a", "git mv old b"], ["mv b old", "mv a b", "mv old a"]),
+}
+
+
+def reuse_after_users_edits(box, reuse):
+    """The user replaces the lines `apples` and `pears` in a, and `line 4` in b. Then Ana uses the name a again."""
+    repo = Recorded(box, {"a": "plums = 1\napples = 2\npears = 3\n", "b": numbered()})
+    repo.edit("you", "a", "pears = 3\n", "import os\n")
+    repo.edit("you", "a", "apples = 2\n", "print(x)\nexit()\n")
+    repo.edit("you", "b", "line 4\n", "mine\nmine too\n")
+    repo.begin_turn("ana")
+    for call in REUSES[reuse][0]:
+        repo.run("ana", call)
+    return repo
+
+
+def changed_lines(repo, writer):
+    """Return the lines that the writer's diff adds and removes, without those that it only moves."""
+    rows = [row for row in repo.synapse("diff", writer).splitlines() if not row.startswith(("+++", "---"))]
+    added, removed = (Counter(row[1:] for row in rows if row.startswith(sign)) for sign in "+-")
+    return sorted(added - removed), sorted(removed - added)
+
+
+def owners_by_path(repo):
+    return repo.with_recorder(lambda recorder: {file.path: names_of(file.owners) for file in Work.of(recorder).files()})
+
+
+@pytest.mark.parametrize("reuse", REUSES)
+def test_reusing_a_name_does_not_copy_lines_that_the_user_removed(box, reuse):
+    repo = reuse_after_users_edits(box, reuse)
+    assert changed_lines(repo, "ana") == (["stub"] if reuse == "stub" else [], [])
+
+
+@pytest.mark.parametrize("way_back", ["undo the turn", "undo the agent", "move back"])
+@pytest.mark.parametrize("reuse", REUSES)
+def test_once_the_names_are_back_only_the_user_has_changes(box, reuse, way_back):
+    repo = reuse_after_users_edits(box, reuse)
+    if way_back == "move back":
+        for call in REUSES[reuse][1]:
+            repo.run("ana", call)
+    else:
+        assert not repo.undo("ana", last=way_back == "undo the turn").left
+    assert owners_by_path(repo) == {"a": ["you"], "b": ["you"]}

@@ -21,7 +21,7 @@ from synapse_git.changes.undo.request import (
     KeptChange,
     Unstaged,
 )
-from synapse_git.changes.undo.write import recording, uncovering
+from synapse_git.changes.undo.write import moved_back, recording, uncovering
 from synapse_git.changes.undo.write.preparing import FileWrite, Prepared, failed
 from synapse_git.changes.undo.write.unstaging import Unstaging
 from synapse_git.history.recording import pending_undos
@@ -88,6 +88,7 @@ def carry_out(recorder: Recorder, work: Work, plan: Plan, prepared: Prepared, ca
         recording.set_owners(work, steps_with_owners.get(step.path, step), request.acting, was_clean=was_clean)
 
     paths = {step.path for step in written}
+    moved_back.forget(work, paths, prepared.files)
     unstaging.end(paths)
     unstaging.mark_entries(paths)
     uncovered = uncovering.give_to_person(recorder, work, were_ignored, cause_of)
