@@ -145,6 +145,8 @@ class AgentProgram(NamedTuple):
     # For an agent that skips hooks until the user trusts them: the file in `home` that records the trust, and its key.
     trust_file: str = ""
     trust_key: str = ""
+    # True if only a project's hooks need that trust, and not those in the user's own file.
+    trusts_users_hooks: bool = False
 
     # ---- its shell ----
 

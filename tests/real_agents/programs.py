@@ -113,7 +113,7 @@ trust_level = "trusted"
 def _codex(model: str, edit: Edit, shell: Callable[[str], Call], helper: Callable[[str], list[Call]] | None) -> Program:
     return Program(
         hooks="codex",
-        package="@openai/codex@0.177.3",
+        package="@openai/codex@0.183.0",
         path=".bin/codex",
         edit=edit,
         shell=shell,
@@ -158,6 +158,8 @@ _GEMINI = {
     "general": {"enableAutoUpdate": False},
     "privacy": {"usageStatisticsEnabled": False},
 }
+# Qwen Code runs a project's hooks only in a trusted folder, or after the user has approved them in its terminal.
+_QWEN_SECURITY = {"auth": {"selectedType": "openai"}, "folderTrust": {"enabled": True}}
 _COPILOT = Program(
     hooks="copilot",
     package="@github/copilot-linux-x64@1.0.102",
@@ -207,7 +209,7 @@ _PI_PROVIDER = {"api": "openai-completions", "baseUrl": "@URL@/v1", "apiKey": "n
 PROGRAMS: dict[str, Program] = {
     "claude": Program(
         hooks="claude",
-        package="@anthropic-ai/claude-code-linux-x64@2.1.358",
+        package="@anthropic-ai/claude-code-linux-x64@2.1.362",
         path="@anthropic-ai/claude-code-linux-x64/claude",
         edit=_reading("Read", "Edit", "file_path old_string new_string"),
         shell=lambda command: Call("Bash", {"command": command, "description": "run it"}),
@@ -262,7 +264,7 @@ PROGRAMS: dict[str, Program] = {
         files=_opencode("gpt-5.5"),
     ),
     "opencode 2": _OPENCODE._replace(
-        package="@opencode/cli-linux-x64@2.2.5",
+        package="@opencode/cli-linux-x64@2.8.1",
         path="@opencode/cli-linux-x64/bin/opencode",
         edit=lambda path, old, new: [Call("edit", {"path": path, "oldString": old, "newString": new})],
         shell=lambda command: Call("shell", {"command": command}),
@@ -285,7 +287,7 @@ PROGRAMS: dict[str, Program] = {
     ),
     "pi": Program(
         hooks="pi",
-        package="@earendil-works/pi-coding-agent@1.11.0",
+        package="@earendil-works/pi-coding-agent@1.12.0",
         path=".bin/pi",
         edit=lambda path, old, new: [Call("edit", {"path": path, "edits": [{"oldText": old, "newText": new}]})],
         shell=lambda command: Call("bash", {"command": command}),
@@ -296,7 +298,7 @@ PROGRAMS: dict[str, Program] = {
     ),
     "qwen": Program(
         hooks="qwen",
-        package="@qwen-code/qwen-code@0.24.4",
+        package="@qwen-code/qwen-code@0.35.1",
         path=".bin/qwen",
         edit=_reading("read_file", "edit", "file_path old_string new_string"),
         shell=lambda command: Call("run_shell_command", {"command": command}),
@@ -304,6 +306,9 @@ PROGRAMS: dict[str, Program] = {
         arguments=["--yolo", "-p"],
         chat=Chat(["--yolo"], "Type your message", queues=""),
         env={"OPENAI_API_KEY": "none", "OPENAI_BASE_URL": "@URL@/v1", "OPENAI_MODEL": "local"},
-        files={".qwen/settings.json": json.dumps({**_GEMINI, "security": {"auth": {"selectedType": "openai"}}})},
+        files={
+            ".qwen/settings.json": json.dumps({**_GEMINI, "security": _QWEN_SECURITY}),
+            ".qwen/trustedFolders.json": '{"@REPO@": "TRUST_FOLDER"}',
+        },
     ),
 }

@@ -72,15 +72,15 @@ def may_be_trusted(program: AgentProgram, path: str, env: Mapping[str, str]) -> 
 
     If so, ``program`` would skip any of those hooks that we changed.
     """
-    if not program.trust_file:
+    is_users_file = path == os.path.realpath(program.users(env))
+    if not program.trust_file or (is_users_file and program.trusts_users_hooks):
         return False
     try:
         with open(f"{program.directory(env)}/{program.trust_file}", "rb") as file:
             return program.trust_key.encode() in file.read()
     except FileNotFoundError:
-        # `users` is the usual place of the user's hooks file. Hooks in an unusual place may have their settings in an
-        # unusual place too.
-        return path != os.path.realpath(program.users(env))
+        # Hooks in an unusual place may have their settings in an unusual place too.
+        return not is_users_file
 
 
 class _SettingsFiles:

@@ -1,10 +1,12 @@
 """`agents status` and `doctor` report whether the agent really runs the hooks, not only that they exist."""
 
 import json
+import os
 
 import pytest
 
-from synapse_git.agents.programs import claude
+from synapse_git.agents.programs import claude, qwen
+from synapse_hooks.agents import agent_settings
 
 PLUGIN = {"enabledPlugins": {"synapse-git@synapse-git": True}}
 
@@ -36,6 +38,44 @@ def test_a_setting_that_switches_hooks_off_is_named(box, project, name, file, te
     state, detail = standing(box, name)
     assert state == "off"
     assert named in detail and str(path) in detail
+
+
+def standing_in_checkout(box, name):
+    rows = box.synapse("agents", "status", name, "--json").json()["agents"]
+    (found,) = [row for row in rows if row["scope"] == "checkout"]
+    return found["state"], found["detail"]
+
+
+def test_qwen_codes_project_hooks_are_off_until_they_are_approved(box, project):
+    assert "they do not run yet" in box.done("synapse-git", "agents", "install", "qwen")
+    assert "until you approve them" in standing_in_checkout(box, "qwen")[1]
+    for root, status, state in [
+        (project.parent, "approved", "off"),
+        (project, "rejected", "off"),
+        (project, "approved", "installed"),
+    ]:
+        box.write(".qwen/hookApprovals.json", json.dumps({str(root): {"hash": "1", "status": status}}), cwd=box.home)
+        assert standing_in_checkout(box, "qwen")[0] == state
+
+
+def test_qwen_code_needs_no_approval_once_the_user_has_the_hooks(box, project):
+    box.done("synapse-git", "agents", "install", "qwen")
+    advice = standing_in_checkout(box, "qwen")[1].rpartition(": ")[2]
+    box.done(*advice.split())
+    assert standing(box, "qwen") == standing_in_checkout(box, "qwen") == ("installed", "")
+
+
+def test_qwen_code_needs_no_approval_if_it_asks_about_folders(box, project):
+    box.write(".qwen/settings.json", '{"security": {"folderTrust": {"enabled": true}}}', cwd=box.home)
+    box.done("synapse-git", "agents", "install", "qwen")
+    assert standing_in_checkout(box, "qwen") == ("installed", "")
+
+
+def test_an_approval_in_qwen_code_does_not_hold_back_updates_of_the_users_hooks(box, project):
+    box.write(".qwen/hookApprovals.json", json.dumps({str(project): {"status": "approved"}}), cwd=box.home)
+    users_file = os.path.realpath(qwen.PROGRAM.users(box.env))
+    assert not agent_settings.may_be_trusted(qwen.PROGRAM, users_file, box.env)
+    assert agent_settings.may_be_trusted(qwen.PROGRAM, f"{project}/.qwen/settings.json", box.env)
 
 
 def test_the_claude_setting_with_the_highest_precedence_counts(box, project, monkeypatch, tmp_path):
