@@ -13,6 +13,7 @@ Terms:
 - A file is "hidden" if it is marked assume-unchanged or skip-worktree.
 """
 
+import dataclasses
 import glob
 import os
 import stat
@@ -20,7 +21,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from functools import cache, cached_property, partial
-from itertools import groupby
+from itertools import filterfalse, groupby
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -31,12 +32,13 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.uncommitted import moved_lines, renames, replaced_lines, separation
 from synapse_git.changes.uncommitted.lock_versions import LockVersions
 from synapse_git.changes.uncommitted.other_files import OtherFile, OtherFiles
-from synapse_git.history.lines import line_matching, same_file
+from synapse_git.history.lines import line_matching, line_owners, same_file
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, PERSON, YOU, Chosen, Writer, Writers, sessions_of
 from synapse_git.history.recording.checkout.working_tree import WorkingTree, git_mode
+from synapse_git.history.storage.blobs import blob_id
 from synapse_git.history.storage.file_owners import EXISTS, Owned, Ownership, Run
-from synapse_git.history.storage.records import FileState
+from synapse_git.history.storage.records import Copy, FileState
 from synapse_git.history.storage.store import FileSet, Store
 from synapse_git.repo import git_config, refs, settings
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
@@ -440,7 +442,8 @@ class Work:
         """Return `files`, for a patch of one writer's changes that must apply to HEAD.
 
         Say Ana moves committed lines, and Ben replaces one at the new place. HEAD has that line only at the old place,
-        so Ben's patch removes it there. It would do the same if his edit had come before the move.
+        so Ben's patch removes it there. It would do the same if his edit had come before the move. If Ana has deleted
+        the file at the old place, the result has that path twice: as her deletion, and as Ben's edit.
         """
         files = self.files(pathspecs)
         shared = [*(file.owned.lines or ()) for file in files if len(file.owners) > 1]
@@ -449,7 +452,28 @@ class Work:
         for file in (file for file in files if file.base and file.owners & movers and file.owned.lines):
             lines = moved_lines.removed_at_source(file.owned.lines or (), shared, movers)
             states[file.path] = replace(file.state, ownership=Ownership.of(file.owned._replace(lines=lines)))
-        return self._visible(states) if movers else files
+        if not movers:
+            return files
+        deleted = [file for file in files if not file.mode and file.owners & movers]
+        edited = [edit for file in deleted if (edit := self._before_deletion(file, shared))]
+        return sorted([*self._visible(states), *edited], key=lambda file: file.path)
+
+    def _before_deletion(self, file: FileWork, moved: Sequence[Line]) -> FileWork | None:
+        """Return HEAD's version of a deleted file, without the lines that others have removed at their new place.
+
+        ``moved`` has the lines of the files that may be that place. Return None if nobody has removed such a line.
+        """
+        deleters = written_by(*names_of(file.owners))
+        cut = [Line(text, NOBODY, file.owners) for text in self.lines_in_head(file)]
+        lines = []
+        for line in moved_lines.removed_at_source(cut, moved, file.owners):
+            lines.append(line._replace(removed_by=frozenset(filterfalse(deleters, line.removed_by))))
+        if not (file.base and line_owners.owners(lines)):
+            return None
+        content = b"".join(line_owners.current(lines))
+        copy = Copy(file.base.mode, len(content), blob_id(content), file.state.copy.at)
+        state = replace(file.state, copy=copy, stored="", ownership=Ownership.of(Owned(lines)))
+        return dataclasses.replace(file, state=state, mode=file.base.mode, load=lambda _: content)
 
     def file(self, path: str) -> FileWork | None:
         """Return one changed file, or None if it is unchanged, ignored or hidden."""

@@ -164,6 +164,16 @@ def test_reusing_a_name_does_not_copy_lines_that_the_user_removed(box, reuse):
     assert changed_lines(repo, "ana") == (["stub"] if reuse == "stub" else [], [])
 
 
+@pytest.mark.parametrize("reuse", REUSES)
+def test_the_users_patch_keeps_its_removals_and_applies_after_a_name_is_reused(box, reuse):
+    repo = reuse_after_users_edits(box, reuse)
+    assert changed_lines(repo, "you")[1] == ["apples = 2", "line 4", "pears = 3"]
+    box.write("../you.patch", repo.synapse("diff", "you"))
+    repo.git("clone", "-q", ".", "../clone")
+    repo.git("-C", "../clone", "apply", "../you.patch")
+    assert "line 4" not in (repo.root.parent / "clone/b").read_text()
+
+
 @pytest.mark.parametrize("way_back", ["undo the turn", "undo the agent", "move back"])
 @pytest.mark.parametrize("reuse", REUSES)
 def test_once_the_names_are_back_only_the_user_has_changes(box, reuse, way_back):
