@@ -188,6 +188,7 @@ def peer(sock: Any) -> tuple[int, int]:
 # and Python's own variables are deliberately left out.
 _INHERITED_VARIABLES = (
     deadlines.VARIABLE,
+    "DBUS_SESSION_BUS_ADDRESS",  # for desktop notifications
     "HOME",
     "LANG",
     "LC_ALL",

@@ -1,5 +1,6 @@
 """A team of two people, whose desktops write their notifications to a file."""
 
+import html
 from contextlib import contextmanager
 
 from tests.hub.team.hosts import Host, join, origin, start_team
@@ -12,7 +13,8 @@ class Desktop(Host):
     def __init__(self, root, name):
         super().__init__(root, name)
         self._shown = self.write("shown", "", cwd=self.home)
-        self.write("bin/notify-send", f'#!/bin/sh\necho "$4" >>{self._shown}\n', cwd=self.home).chmod(0o755)
+        script = f'#!/bin/sh\nprintf "%s\\0" "$4" >>{self._shown}\n'
+        self.write("bin/notify-send", script, cwd=self.home).chmod(0o755)
         self.env["PATH"] = f"{self.home}/bin:{self.env['PATH']}"
 
     def sh(self, script):
@@ -22,8 +24,16 @@ class Desktop(Host):
         return result.text
 
     def notifications(self):
+        """Return the first line of each notification, without its full stop. `advice` has the second."""
+        return [text.partition(".\n")[0] for text in self._texts()]
+
+    def advice(self):
+        """Return what each notification tells the user to do."""
+        return [text.partition(".\n")[2] for text in self._texts()]
+
+    def _texts(self):
         settle(self)
-        return self._shown.read_text().splitlines()
+        return [html.unescape(text) for text in self._shown.read_text().split("\0")[:-1]]
 
     def alerts(self):
         """Return the warnings about claims that `status` lists under "Needs you"."""

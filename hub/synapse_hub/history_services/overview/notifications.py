@@ -5,24 +5,21 @@ new "items". An item is an entry in the list of things that need the user, such 
 """
 
 import asyncio
-import html
 import os
-import subprocess
-import sys
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 from synapse_git.agents import agent_names, pending_calls
-from synapse_git.base import constants, layout, trusted_programs
+from synapse_git.base import constants, layout
 from synapse_git.base.bounded import trim
 from synapse_git.base.constants import ALLOW_SECONDS, LANDING, NOTICE_COALESCE_SECONDS
 from synapse_git.base.errors import CheckoutError
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.protocol.items import Item, Kind
 from synapse_git.protocol.overview import News
-from synapse_git.repo import git, git_config, settings
-from synapse_git.views import marks, worktree_rows
+from synapse_git.repo import git_config, settings
+from synapse_git.views import marks, notification_failure, worktree_rows
 from synapse_git.views.reader import Reader
 from synapse_hub.core.events import (
     ClaimDenied,
@@ -31,6 +28,7 @@ from synapse_hub.core.events import (
     MessageSent,
 )
 from synapse_hub.core.state import State
+from synapse_hub.history_services.overview import desktop
 from synapse_hub.history_services.overview.attention import Attention
 from synapse_hub.history_services.overview.news import news
 from synapse_hub.threads import in_own_thread, in_thread
@@ -43,7 +41,6 @@ _SAME_CALL_S = 2.0
 # How long to wait before reporting the same item again. An agent may repeat the call that raised a question, and the
 # hub finds the same conflict again after a pause or a restart.
 _QUIET_S = {Kind.QUESTION: ALLOW_SECONDS, Kind.CONFLICT: 86_400.0}
-_APPLESCRIPT_LINES = ("on run argv", "display notification (item 2 of argv) with title (item 1 of argv)", "end run")
 
 
 class Notifications:
@@ -58,6 +55,7 @@ class Notifications:
         self._handled: dict[str, float] = {}
         self._started = time.time()
         self._checking: asyncio.Task[None] | None = None
+        self._is_first_upkeep = True
 
     def follow(self, events: Sequence[Event], state: State) -> None:
         """Report the refusals among ``events``, and the messages that are addressed to the user."""
@@ -74,6 +72,9 @@ class Notifications:
 
     def run_upkeep(self) -> None:
         """Start a check for new items, unless the last check is still running. The hub calls this periodically."""
+        if self._is_first_upkeep:
+            self._is_first_upkeep = False
+            in_thread(_tell_of_earlier_failure)
         if self._checking and self._checking.done():
             ended, self._checking = self._checking, None
             # Re-raise any exception of the task, so that a bug does not go unnoticed.
@@ -135,13 +136,25 @@ def _show_items(items: Sequence[Item]) -> None:
 
 def show_urgent(item: Item, values: Mapping[str, str]) -> None:
     """Show ``item`` even if notifications were never turned on, unless the settings ``values`` turn them off."""
-    if settings.NOTIFY._replace(default="true").is_on(values):
+    if notification_failure.are_urgent_ones_on(values):
         _show_item(item)
 
 
 def _show_item(item: Item) -> None:
     title = worktree_rows.repository_names([item.repository])[item.repository]
-    _show(title, f"{item.text}: {item.detail}" if item.detail else item.text)
+    text = f"{item.text}: {item.detail}" if item.detail else item.text
+    # Somebody who works only in a drawing program sees nothing else of this warning.
+    if item.kind is Kind.CLAIM and item.advice:
+        text += f".\n{item.advice_anywhere}"
+    desktop.show(title, text)
+
+
+def _tell_of_earlier_failure() -> None:
+    """Try the desktop again if an earlier hub could not reach it. Success ends the note that `doctor` prints."""
+    with suppress(CheckoutError):
+        is_missed = notification_failure.read(os.environ)
+        if is_missed and notification_failure.are_urgent_ones_on(git_config.read("/", os.environ).settings):
+            desktop.show("synapse-git", "An earlier notification was not shown. See what needs you: synapse-git status")
 
 
 def _show_event(report: News, root: str) -> None:
@@ -150,7 +163,7 @@ def _show_event(report: News, root: str) -> None:
     calls = pending_calls.awaited(os.environ) if report.kind == "refused" else []
     is_question = any(call.agent == report.agent and call.at > time.time() - _SAME_CALL_S for call in calls)
     if not is_question and _is_on_at(root):
-        _show(report.agent, report.text)
+        desktop.show(report.agent, report.text)
 
 
 def _is_on_in_repository(repository: str) -> bool:
@@ -169,18 +182,3 @@ def _is_on_at(directory: str) -> bool:
         config = git_config.read(directory if os.path.isdir(directory) else "/", os.environ)
         return settings.NOTIFY.is_on(config.settings)
     return False
-
-
-def _show(title: str, text: str) -> None:
-    """Show one notification. Do not call this on the event loop: it blocks if the desktop does not answer."""
-    env = git.scrubbed(os.environ)
-    # The hub drops most of the environment that it was started in, so the address of D-Bus has to be set again.
-    runtime = f"/run/user/{os.geteuid()}"
-    env |= {"XDG_RUNTIME_DIR": runtime, "DBUS_SESSION_BUS_ADDRESS": f"unix:path={runtime}/bus"}
-    command = ["notify-send", "--app-name=synapse-git", "--", title, html.escape(text, quote=False)]
-    if sys.platform == "darwin":
-        command = ["osascript", *(word for line in _APPLESCRIPT_LINES for word in ("-e", line)), title, text]
-    if not (program := trusted_programs.find(command[0], env)):
-        return
-    with suppress(OSError, subprocess.TimeoutExpired):  # there is no desktop
-        subprocess.run([program, *command[1:]], env=env, capture_output=True, timeout=10, check=False)
