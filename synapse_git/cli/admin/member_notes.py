@@ -31,9 +31,8 @@ def find(context: Context, teams: list[str]) -> Iterator[Diagnosis]:
         yield Diagnosis(ok=None, what=what, fix="synapse-git hub install-service")
     here = context.checkout_if_any
     with suppress(CheckoutError):  # both commands report remotes that belong to several teams
-        if here and here.namespace() in teams and _has_read_only_lockables(here):
-            fix = f"git config {_READ_ONLY_KEY} false && git ls-files -z '{_LOCKABLE_PATHSPEC}' | xargs -0 chmod u+w"
-            yield Diagnosis(ok=None, what="Git LFS makes lockable files read-only, so you cannot save them", fix=fix)
+        if here and here.namespace() in teams:
+            yield from _read_only_lockables(here)
 
 
 def _is_hub_started_for_user(context: Context) -> bool:
@@ -41,17 +40,22 @@ def _is_hub_started_for_user(context: Context) -> bool:
     return bool(hub_process.configured(context.env) or hub.installed_service(context.hub))
 
 
-def _has_read_only_lockables(here: Checkout) -> bool:
-    """Return true if Git LFS has made the lockable files read-only, or will do so at the next checkout."""
+def _read_only_lockables(here: Checkout) -> Iterator[Diagnosis]:
+    """Yield a remark if Git LFS has made the lockable files read-only, or will do so at the next checkout."""
     # A team that has turned our claims on these files off may rely on the locks of Git LFS.
     if not lfs.is_used(here.common_dir) or not settings.LOCKABLE.is_on(here.settings):
-        return False
+        return
     listed = git.run(["-C", here.root, "ls-files", "-z", _LOCKABLE_PATHSPEC], git.scrubbed(os.environ))
     paths = os.fsdecode(listed).split("\0")[:-1]
     configured = git_config.cached(here.git_dir).last(_READ_ONLY_KEY)
     lfs_sets_read_only = configured is None or settings.boolean(configured.value)
-    if lfs_sets_read_only:
-        return bool(paths)
+    if paths and lfs_sets_read_only:
+        # Do not advise one member to turn this off. Her colleagues still lock, and she would save over their locks.
+        fix = "git lfs lock FILE    To give up those locks, as a whole team: synapse-git help how-to/lockable"
+        yield Diagnosis(ok=None, what="Git LFS keeps a lockable file read-only until you lock it", fix=fix)
+        return
     # Turning the setting off leaves the files as they are.
     statuses = (files.stat_or_none(f"{here.root}/{path}") for path in paths)
-    return any(status and not status.st_mode & stat.S_IWUSR for status in statuses)
+    if any(status and not status.st_mode & stat.S_IWUSR for status in statuses):
+        fix = f"git ls-files -z '{_LOCKABLE_PATHSPEC}' | xargs -0 chmod u+w"
+        yield Diagnosis(ok=None, what="some lockable files are still read-only, so you cannot save them", fix=fix)

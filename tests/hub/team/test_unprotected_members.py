@@ -49,15 +49,18 @@ def test_join_and_doctor_say_if_the_hub_will_not_start_at_login(team):
 
 
 @pytest.mark.skipif(not shutil.which("git-lfs"), reason="git-lfs is not installed")
-def test_the_advised_command_makes_lockable_files_writable(team):
+def test_lockable_files_stay_read_only_until_the_team_gives_up_its_locks(team):
     owner, member = team
     member.write(".gitattributes", "*.psd filter=lfs -text lockable\n")
     picture = member.write("art/a boat.psd")
     member.done("sh", "-c", "git lfs install --skip-repo && git add . && git commit -qm art")
     member.done("git", "lfs", "post-commit")
     assert not picture.stat().st_mode & stat.S_IWUSR
-    assert "lfs.setlockablereadonly" in join(member, *invite(owner)).err
+    for told in (join(member, *invite(owner)).err, member.done("synapse-git", "doctor")):
+        assert "git lfs lock FILE" in told and "setlockablereadonly" not in told
+    member.done("synapse-git", "help", "how-to/lockable")
 
+    member.done("git", "config", "lfs.setlockablereadonly", "false")
     findings = member.synapse("doctor", "--json").json()
     assert findings["healthy"]
     (advice,) = [finding["fix"] for finding in findings["findings"] if "read-only" in finding["what"]]
