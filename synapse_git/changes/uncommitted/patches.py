@@ -35,6 +35,8 @@ Sides = Mapping[str, tuple[Blob, Blob]]
 """The old and the new version of each file, by path."""
 
 _MAX_SEARCHED_ENTRIES = 500
+# The temporary objects are read only once. Compressing a large picture would take several times as long as its diff.
+_UNCOMPRESSED = ("-c", "core.looseCompression=0", "-c", "pack.compression=0")
 _STATUSES = {b"A": "added", b"D": "deleted", b"R": "renamed"}
 
 
@@ -225,7 +227,8 @@ def _entries(scratch: _Scratch, files: Iterable[FileWork], chosen: Chosen) -> di
         else:
             entries[file.place_for(chosen).path] = TreeEntry(mode, scratch.pack.add("blob", content))
     for paths in index.batches(unread):
-        ids = scratch.git("-c", "core.safecrlf=false", "hash-object", "-w", "--", *map(index.argument, paths)).split()
+        store = (*_UNCOMPRESSED, "-c", "core.safecrlf=false", "hash-object", "-w", "--")
+        ids = scratch.git(*store, *map(index.argument, paths)).split()
         entries |= {
             path: TreeEntry(unread[path], object_id.decode()) for path, object_id in zip(paths, ids, strict=True)
         }

@@ -47,7 +47,7 @@ def _run(undoing: Undoing, click: Click, target: UndoTarget) -> ActionReply:
     attempt = partial(undoing.undo, target.root)
     undo_if_unchanged = partial(attempt, check=lambda _: click.check_version())
     # If `accepts` rejects the plan, nothing is written, and the outcome is only that plan.
-    outcome = undo_if_unchanged(target.request, accepts=partial(_needs_no_question, target))
+    outcome = undo_if_unchanged(target.request, accepts=partial(_may_run, target, click.yes))
     is_nothing_here = ways_on.is_complete(outcome) and not ways_on.changed_paths(outcome)
     # A turn may have changed several checkouts, and each click undoes one of them. If this checkout has nothing left to
     # undo, go on to the next.
@@ -80,13 +80,34 @@ def _would_work(plan: UndoResult) -> bool:
     return ways_on.is_complete(plan) and bool(ways_on.changed_paths(plan))
 
 
+def _may_run(target: UndoTarget, yes: str, plan: UndoResult) -> bool:
+    """Return true if the planned undo would work, and needs no question or is the one that the token ``yes`` confirms.
+
+    Recognising the token here saves planning the undo again, which takes seconds for a large picture.
+    """
+    if not _would_work(plan):
+        return False
+    return _needs_no_question(target, plan) or _token(_confirmation(target, plan)[1]) == yes
+
+
 def _needs_no_question(target: UndoTarget, plan: UndoResult) -> bool:
-    """Return true if the planned undo would work, and may run without asking the user."""
+    """Return true if the planned undo may run without asking the user."""
     undoes_users_files = target.request.writer == YOU and target.hunk is None
     undoes_other_hunks = any(map(target.is_exceeded_by, plan.changes))
     # A file that changed while an agent's command ran is only guessed to be the agent's. The user may have saved it.
     may_undo_users_save = bool(ways_on.guessed_paths(plan)) and target.hunk is None
-    return _would_work(plan) and not (undoes_users_files or undoes_other_hunks or may_undo_users_save)
+    return not (undoes_users_files or undoes_other_hunks or may_undo_users_save)
+
+
+def _confirmation(target: UndoTarget, plan: UndoResult) -> tuple[ActionReply, UndoOption]:
+    """Return why the user has to confirm an undo that would work, and the question."""
+    request = target.request
+    if target.hunk:
+        return wording.tied_changes(plan), UndoOption(request, "Undo them together?", "", plan)
+    if request.writer == YOU:
+        reply = ActionReply("refused", "No agent made these changes")
+        return reply, UndoOption(request, "Undo your own changes?", "", plan)
+    return ActionReply("refused", "Some of this may be yours"), UndoOption(request, "Undo all of it?", "", plan)
 
 
 def _explain_and_offer(
@@ -94,14 +115,9 @@ def _explain_and_offer(
 ) -> tuple[ActionReply, list[UndoOption]]:
     """Explain why the undo did not run, and list the undos to offer. The first is the default answer."""
     request = target.request
-    if _would_work(plan) and target.hunk:
-        return wording.tied_changes(plan), [UndoOption(request, "Undo them together?", "", plan)]
-    if _would_work(plan) and request.writer == YOU:
-        return ActionReply("refused", "No agent made these changes"), [
-            UndoOption(request, "Undo your own changes?", "", plan)
-        ]
     if _would_work(plan):
-        return ActionReply("refused", "Some of this may be yours"), [UndoOption(request, "Undo all of it?", "", plan)]
+        reply, confirmation = _confirmation(target, plan)
+        return reply, [confirmation]
     # `plan.left` lists the changes that cannot be undone, each with its reason.
     if plan.left or not request.turn:
         alternatives = ways_on.find(work, request, plan, attempt)
