@@ -27,7 +27,7 @@ from synapse_git.protocol.rows import Wait
 from synapse_git.protocol.worktrees import RunningWait
 from synapse_git.views import conflict_items, needs_you, other_sides, worktree_rows
 from synapse_git.views.branch_states import BranchState
-from synapse_hub.core.claim import Claim, TreeKey
+from synapse_hub.core.claim import Claim, TreeKey, machine_of
 from synapse_hub.history_services.overview.day import DayTimeline
 from synapse_hub.history_services.overview.details import Details
 from synapse_hub.service.checkout_memory import CheckoutMemory
@@ -57,7 +57,9 @@ class Places:
         details: Details,
         items: Sequence[Item],
         waits: Sequence[RunningWait],
+        max_paths: int = SHOWN_PATHS,
     ) -> None:
+        self._max_paths = max_paths
         self._items = items
         self._state = hub.state
         self._now = hub.now()
@@ -226,7 +228,7 @@ class Places:
         )
 
     def _task(self, claim: Claim) -> ClaimRow:
-        paths = [show(from_wire(path)) for path in islice(claim.paths, SHOWN_PATHS)]
+        paths = [show(from_wire(path)) for path in islice(claim.paths, self._max_paths)]
         parts = self._title_parts(claim)
         row = ClaimRow(claim.task_id, texts.safe(claim.note), claim.owner, "", paths, len(claim.paths), parts)
         return msgspec.structs.replace(row, title=row.local_title)
@@ -270,6 +272,7 @@ class Places:
             asks=[Ask(call.id, int(call.at)) for call in details.asking if call.agent == name],
             # A `notice` comes from the hub itself, and is not counted.
             messages=sum(not message.notice for message in self._state.mail.box(mailbox)),
+            machine=machine_of(name),
         )
         return needs_you.with_needs(agent, self._items, self._root(tree[1]))
 

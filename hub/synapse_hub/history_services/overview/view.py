@@ -68,12 +68,12 @@ class Overview:
         self._reading: asyncio.Future[tuple[Details, float]] | None = None
         self._read_after = 0.0
 
-    async def snapshot(self) -> OverviewData:
-        """Build the whole overview as it is now."""
+    async def snapshot(self, max_paths: int = SHOWN_PATHS) -> OverviewData:
+        """Build the whole overview as it is now, with up to ``max_paths`` for each claim and each remote branch."""
         async with self._lock:
             await self._catch_up()
             items, _ = await asyncio.gather(self.attention.items(at_once=True), self._read_details(at_once=True))
-            return await self._with_real_spelling(self._build_view(items))
+            return await self._with_real_spelling(self._build_view(items, max_paths))
 
     async def of_worktree(self, worktree: str) -> OverviewData:
         """Build a small overview with only one worktree's agents, and the items that need the user.
@@ -113,16 +113,16 @@ class Overview:
         ids = {location.root: worktree for worktree, location in self._details.locations.items()} | ids
         return [item.listed(ids.get(item.root, "")) for item in items]
 
-    def _build_view(self, items: Sequence[Item]) -> OverviewData:
+    def _build_view(self, items: Sequence[Item], max_paths: int = SHOWN_PATHS) -> OverviewData:
         ahead, since = clock_ahead(self._hub), self._hub.now() - _DAY_S
         news = [event for event in self._day.news if event.at > since]
         return OverviewData(
             needs_you=self._with_worktree_ids(items),
-            worktrees=self._places(self._details, items).listed(),
+            worktrees=self._places(self._details, items, max_paths).listed(),
             spans=self._spans(since, ahead),
             news=[msgspec.structs.replace(event, at=int(event.at + ahead)) for event in news],
             activity=self._activity(),
-            machines=self._machines(),
+            machines=self._machines(max_paths),
             unfinished=self._unfinished_tasks(),
             team_warnings=self._team_warnings(),
         )
@@ -143,11 +143,11 @@ class Overview:
                 unfinished.append(Unfinished(repository, texts.unfinished(tasks)))
         return unfinished
 
-    def _machines(self) -> list[RemoteMachine]:
+    def _machines(self, max_paths: int) -> list[RemoteMachine]:
         machines: list[Machine] = []
         for namespace in {entry.namespace for entry in self._hub.state.worktrees.values()}:
             machines += self._services.outlines.machines(namespace)
-        return team_work.summarise(machines, self._checkouts.predicted, SHOWN_PATHS)
+        return team_work.summarise(machines, self._checkouts.predicted, max_paths)
 
     def _spans(self, since: float, ahead: int) -> list[ClaimPeriod]:
         """List the periods for which claims were held after ``since``, a time on the hub's lease clock.
@@ -255,9 +255,10 @@ class Overview:
         began = time.thread_time()
         return self._reader.read(entries, at_once=at_once), time.thread_time() - began
 
-    def _places(self, details: Details, items: Sequence[Item]) -> Places:
+    def _places(self, details: Details, items: Sequence[Item], max_paths: int = SHOWN_PATHS) -> Places:
         blocked = waits.current(self._services, self._day)
-        return Places(self._hub, self._granted_elsewhere(), self._checkouts, self._day, details, items, blocked)
+        elsewhere = self._granted_elsewhere()
+        return Places(self._hub, elsewhere, self._checkouts, self._day, details, items, blocked, max_paths)
 
     def _granted_elsewhere(self) -> Iterator[Claim]:
         """Yield the claims that other hubs have granted: all of this machine's, and the colleagues' explicit ones."""

@@ -1,6 +1,6 @@
 """What a team's member sees in the web page, in a laptop's window and in a phone's.
 
-All tests share one browser and one team. Each ends with no explicit claims, and with nothing under "Needs you".
+Most tests share one browser and one team. Each ends with no explicit claims, and with nothing under "Needs you".
 """
 
 import os
@@ -16,6 +16,7 @@ import pytest
 from synapse_git.base.claim_kinds import ClaimKind
 from tests.hub.api.page.daily_work import another_session, commit_all
 from tests.hub.api.page.visits import WINDOWS, click_text, is_in_sight, result
+from tests.hub.team.desktop import two_people
 from tests.hub.team.hosts import Host, heard, pair
 from tests.support.box import Box
 from tests.support.live_terminal import live_view
@@ -255,3 +256,40 @@ def test_the_claims_have_a_warning_while_the_owner_is_away(owner, member, chromi
         heard(member)
         until(lambda: page.texts("#state") == ["live"])
         assert OWNER_IS_AWAY not in page.text()
+
+
+def listed_paths(page, within):
+    """Click the button that lists all paths, and return them."""
+    page.click(" more. ", within)
+    paths = until(lambda: page.texts("dialog[open] li"))
+    page.click("Close", "dialog")
+    return paths
+
+
+def test_all_of_a_colleagues_pictures_can_be_listed(box, tmp_path, chromium):
+    pictures = [f"art/icon-{number}.png" for number in range(1, 32)]
+    with two_people(box, tmp_path, lockable="*.png") as (ana, bob):
+        ana.sh("git switch -qc icons")
+        for path in pictures:
+            ana.write(path, f"\0{path}")
+        commit_all(ana)
+        settle(ana, bob)
+        with chromium.opened(link(bob)) as page:
+            page.wait_for("and 28 more")
+            page.click("ana/", "#places")
+            for _ in windows(page):
+                for within in ("#held", "#note", "#machines"):
+                    assert listed_paths(page, within) == pictures
+
+
+def test_a_colleagues_row_names_her_machine(owner, member, chromium):
+    owner.done("synapse-git", "claim", "menu.md", "-t", "menu", agent="ana")
+    member.done("synapse-git", "claim", "--name", "issue-7", agent="ben")
+    with chromium.opened(link(member)) as page:
+        for _ in windows(page):
+            page.click("a/ana", "#places")
+            page.wait_for("Claimed since")
+            assert page.texts("#rights") == ["read-only: this is on the machine a"]
+            assert is_in_sight(page, "#rights")
+            page.click("issue-7", "#places")
+            assert page.texts("#rights") == [""]

@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from tests.hub.api.page.daily_work import commit_all
+from tests.hub.api.page.daily_work import another_session, commit_all
 from tests.hub.api.page.visits import WINDOWS, click_text, is_in_sight, result
 from tests.hub.team.hosts import pair
 from tests.simulated_agent.agent import SimulatedAgent
@@ -152,6 +152,7 @@ def test_a_frozen_hub_is_not_connected_until_it_goes_on(box, project, chromium):
         finally:
             os.kill(hub, signal.SIGCONT)
         page.wait_until("window.state.textContent === 'live' && window.offline.hidden")
+        assert "Not connected" not in page.run("document.title")
 
 
 def test_a_diff_says_that_line_ends_have_changed(box, project, chromium):
@@ -174,3 +175,38 @@ def test_a_diff_says_that_line_ends_have_changed(box, project, chromium):
         until(lambda: len(page.texts(".fold .name")) == len(changes))
         notes = dict(zip(page.texts(".fold .name"), page.texts(".fold .none"), strict=True))
         assert notes == {name: note for name, (_, _, note) in changes.items()}
+
+
+def test_a_phone_tells_three_agents_apart_and_offers_the_hidden_items(box, project, chromium):
+    for name in ("cart", "login", "menu"):
+        agent = another_session(box, name)
+        with turn(agent, f"Build the {name}"):
+            agent.write(f"{name}.py")
+    are_names_whole = "[...held.querySelectorAll('.who')].every((name) => name.scrollWidth <= name.clientWidth)"
+    with chromium.opened(link(box)) as page:
+        page.resize(1280, 800)
+        until(lambda: len(page.texts("#held .who")) == len(page.texts(".item")) == 3)
+        assert page.run(are_names_whole) and "Show all" not in page.text()
+
+        page.resize(390, 800)
+        assert page.run(are_names_whole)
+        page.click("Show all (3)")
+        assert page.run("items.scrollHeight <= items.clientHeight") and is_in_sight(page, ".item:last-child")
+        page.click("Show less")
+        assert page.run("items.scrollHeight > items.clientHeight")
+
+
+def test_the_tabs_title_says_that_the_hub_has_stopped(box, project, chromium):
+    agent = start_agent(box)
+    agent.event("UserPromptSubmit", prompt="Add bread")
+    agent.edit("list.txt", "item b", "bread")
+    with chromium.opened(link(box)) as page:
+        page.wait_until("document.title.includes('1 working')")
+        page.wait_for("Undo turn")
+        box.stop_hub()
+        page.wait_for("not connected")
+        for size in WINDOWS:
+            page.resize(*size)
+            # A click draws the last view again.
+            page.click("Uncommitted changes", "#parts")
+            assert page.run("document.title") == "Not connected · synapse-git"

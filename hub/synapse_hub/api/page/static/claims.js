@@ -3,16 +3,22 @@
 import { withCommand } from "./commands.js";
 import { fill, find, make } from "./dom.js";
 import { hue } from "./hues.js";
+import { drawPaths } from "./paths.js";
 import { keyOf, ownPlaces, ownProject } from "./selection.js";
 import { moment } from "./times.js";
 
 const MAX_PATHS = 3;
 
-function pathsOf(claim, most) {
-	const shown = claim.paths.slice(0, most);
-	const more = claim.files - shown.length;
-	if (more > 0) return `${shown.join(", ")} and ${more} more`;
-	return shown.join(", ") || "everything";
+/** Return the claims of `holder` in the place with the key `placeKey`. */
+export function claimsIn(view, placeKey, holder) {
+	const place = view.worktrees.find((listed) => keyOf(listed) === placeKey);
+	return place?.agents.find((agent) => agent.name === holder)?.tasks ?? [];
+}
+
+function pathsOf(claim) {
+	if (!claim.files) return "everything";
+	const pick = (view) => claimsIn(view, claim.placeKey, claim.holder).filter((other) => other.task === claim.task);
+	return drawPaths(claim.paths.slice(0, MAX_PATHS), claim.files, `Claimed by ${claim.holder}`, pick);
 }
 
 /** Return the claim's name, status and end. A number among the parts is the time of its end, which is shown in the browser's time zone. */
@@ -23,7 +29,7 @@ function drawClaim(claim) {
 	return make("li", hue(claim.holder),
 		make("span", { class: "who", title: claim.holder }, claim.holder),
 		make("div", {},
-			make("span", { class: "path", title: pathsOf(claim, Infinity) }, pathsOf(claim, MAX_PATHS)),
+			make("span", { class: "path" }, pathsOf(claim)),
 			make("span", { class: "none" }, about),
 			claim.note && make("span", { class: "note" }, claim.note)));
 }
@@ -36,7 +42,7 @@ function rowsIn(places, view) {
 		for (const agent of place.agents) {
 			for (const task of agent.tasks) {
 				const rows = task.title ? named : others;
-				rows.push([`${keyOf(place)} ${task.task}`, { ...task, title: titleOf(task), holder: agent.name, where }]);
+				rows.push([`${keyOf(place)} ${task.task}`, { ...task, title: titleOf(task), holder: agent.name, placeKey: keyOf(place), where }]);
 			}
 		}
 	}

@@ -1,4 +1,4 @@
-// The dialog that asks the user to confirm an undo, or shows why the server has refused an action.
+// The dialog that asks the user to confirm an undo, shows why the server has refused an action, or lists paths.
 
 import { drawLine, linesOf } from "./code.js";
 import { drawCommand } from "./commands.js";
@@ -19,7 +19,7 @@ function drawPreview(diff, subject, open) {
 }
 
 /** Show the server's reply. Resolve to the approval token (`yes`) of the answer that the user chooses, or to "" for Enter or Escape. */
-export function ask({ text, details, question, stakes = [], commands = [], preview, yes, others = [], needs_reading: needsReading }) {
+export function ask({ text, details, question, paths = [], stakes = [], commands = [], preview, yes, others = [], needs_reading: needsReading }) {
 	const label = others.length ? "Yes, undo all of it" : "Yes, undo";
 	const answers = question ? [{ label, preview, yes }, ...others] : [];
 	const previews = answers.filter((offered) => offered.preview.files.length).map((offered) =>
@@ -32,6 +32,7 @@ export function ask({ text, details, question, stakes = [], commands = [], previ
 		make("h2", { id: "dialog-title" }, question || text),
 		make("div", { class: "content" },
 			details.map((detail) => make("p", {}, detail)),
+			paths.length > 0 && make("ul", { class: "paths path" }, paths.map((path) => make("li", {}, path))),
 			stakes.length > 0 && drawStakes(stakes),
 			previews,
 			commands.length > 0 && make("div", { class: "commands" }, commands.map(drawCommand))),

@@ -65,28 +65,30 @@ function drawFile(file) {
 }
 
 /** Collect everything that `drawFile` needs in one object, so that `fill` can tell whether the file must be redrawn. */
-function describe(file, diff, target, isTurnUndone) {
+function describe(file, diff, target, part) {
 	const undos = diff.undos.filter((pastUndo) => pastUndo.paths.some((path) => hasPath(file, path)));
 	// The page can only redo an undo as a whole, so offer Redo on a file only if the undo changed no other file.
 	const isOwn = undos[0]?.paths.every((path) => hasPath(file, path));
 	const isStillRenamed = file.paths.length > 1 && !undos.some((pastUndo) => hasPath(pastUndo, file.paths[1]));
 	// The hunks of an undone turn (one prompt's changes) stay undone, even if a later turn has written at the same place.
-	const hunks = isTurnUndone && undos.length ? file.hunks.map((hunk) => ({ ...hunk, state: "gone" })) : file.hunks;
+	const hunks = part.undone === "undone" && undos.length ? file.hunks.map((hunk) => ({ ...hunk, state: "gone" })) : file.hunks;
+	// Only a turn keeps listing a file that is undone. Among the uncommitted changes, a listed file has a change, even without a hunk.
+	const isTurn = Boolean(part.number);
 	return {
 		...file,
 		hunks,
 		lines: linesOf(file, diff),
 		isFolded: isFolded(file),
 		hasUndo: undos.length > 0,
-		isUndone: undos.length > 0 && !isStillRenamed && hunks.every((hunk) => hunk.state === "gone"),
+		isUndone: isTurn && undos.length > 0 && !isStillRenamed && hunks.every((hunk) => hunk.state === "gone"),
 		redo: isOwn && undos[0].id,
 		target: target && { ...target, path: file.paths[0], version: file.version },
 	};
 }
 
 /** Draw the files. `target` identifies the diff in an undo request, and is null if the page offers no actions for it. */
-export function drawFiles(files, diff, target, isTurnUndone) {
+export function drawFiles(files, diff, target, part) {
 	shownFiles = files;
-	fill(find("diff"), files.map((file) => [foldKey(file), describe(file, diff, target, isTurnUndone)]), drawFile);
+	fill(find("diff"), files.map((file) => [foldKey(file), describe(file, diff, target, part)]), drawFile);
 	find("fold").textContent = files.every(isFolded) ? "Unfold all" : "Fold all";
 }

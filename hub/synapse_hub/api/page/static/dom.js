@@ -47,7 +47,7 @@ export function fill(place, items, draw) {
 		if (before.size && !old && made.matches("li:not(.item)")) made.classList.add("new");
 		return made;
 	});
-	for (const one of [...place.children]) if (!after.includes(one)) one.remove();
+	for (const one of [...place.childNodes]) if (!after.includes(one)) one.remove();
 	after.forEach((one, at) => one === place.children[at] || place.insertBefore(one, place.children[at] || null));
 	if (focused !== document.activeElement && place.contains(focused)) focused.focus({ preventScroll: true }); // moving an element blurs it
 }

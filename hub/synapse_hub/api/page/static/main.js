@@ -7,6 +7,7 @@ import { keepingFocus } from "./focus.js";
 import { follow, read } from "./hub.js";
 import { onFocus, onKey } from "./keys.js";
 import { canAct, hideLink, setGrant, typedIn } from "./link.js";
+import { listenToNeeds } from "./needs.js";
 import { drawOverview } from "./overview.js";
 import { drawReview, listenToControls } from "./review.js";
 import { addSession, chosen, keepSelection, keyOf } from "./selection.js";
@@ -36,6 +37,7 @@ function draw() {
 function showConnection(isLive) {
 	document.body.classList.toggle("offline", !isLive);
 	find("offline").hidden = isLive;
+	if (!isLive) document.title = "Not connected · synapse-git";
 	let state = "live";
 	if (!isLive) state = "not connected";
 	else if (Object.keys(hubView.team_warnings).length) state = "cut off from the team";
@@ -77,6 +79,7 @@ function measureHeader() {
 hideLink();
 new ResizeObserver(measureHeader).observe(find("header"));
 listenToControls();
+listenToNeeds();
 addEventListener("redraw", draw);
 addEventListener("keydown", onKey);
 addEventListener("focusin", onFocus);

@@ -42,6 +42,21 @@ function drawUrgent(items) {
 	fill(find("urgent"), [...byKind].map(([kind, ofKind]) => [kind, { kind, number: ofKind.length }]), drawUrgentKind);
 }
 
+/** In a narrow window the list has a maximum height. If that hides an item, offer a button that lifts the limit. */
+function drawAllButton() {
+	const list = find("items"), isLifted = list.classList.contains("all");
+	find("all-items").hidden = !isLifted && list.scrollHeight <= list.clientHeight;
+	find("all-items").textContent = isLifted ? "Show less" : `Show all (${list.children.length})`;
+}
+
+export function listenToNeeds() {
+	addEventListener("resize", drawAllButton);
+	find("all-items").addEventListener("click", () => {
+		find("items").classList.toggle("all");
+		drawAllButton();
+	});
+}
+
 export function drawNeeds(view, names) {
 	const items = view.needs_you.map((item) => {
 		const place = view.worktrees.find((one) => one.worktree && one.worktree === item.worktree), rows = place ? rowsOf(place) : [];
@@ -53,4 +68,5 @@ export function drawNeeds(view, names) {
 	drawUrgent(view.needs_you);
 	find("needs").hidden = !items.length;
 	find("dismiss").hidden = !view.needs_you.some((item) => hasMarks(item) && !canDismiss(item));
+	drawAllButton();
 }

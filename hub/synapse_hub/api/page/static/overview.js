@@ -31,8 +31,8 @@ function drawNews(one) {
 function stateOf(agent) {
 	if (agent.asking) return "waiting for you";
 	if (agent.waits.length) return "blocked";
-	// A holder without hooks has no state, and may be a person. Its claims do not show that it is working. A name with a slash is on another machine.
-	return agent.state || (agent.tasks.length && !agent.name.includes("/") ? "with claims" : "");
+	// A holder without hooks has no state, and may be a person. Its claims do not show that it is working.
+	return agent.state || (agent.tasks.length && !agent.machine ? "with claims" : "");
 }
 
 /** Return the page's title, which counts the agents by state. An agent that is in several worktrees counts once. */
@@ -48,7 +48,8 @@ export function drawOverview(view) {
 	view.worktrees.flatMap((place) => place.agents.map((one) => one.name)).sort().forEach(hue);
 	const title = titleOf(view), names = repositoryNames(view);
 	find("title").textContent = title;
-	document.title = `${view.needs_you.length ? `(${view.needs_you.length}) ` : ""}${title} · synapse-git`;
+	const needs = view.needs_you.length ? `(${view.needs_you.length}) ` : "";
+	if (!document.body.classList.contains("offline")) document.title = `${needs}${title} · synapse-git`;
 	const problems = new Set(view.worktrees.map((place) => place.problem).filter(Boolean));
 	fill(find("problems"), [...problems].map((text) => [text, text]), (text) => make("p", {}, text));
 	drawClaims(view);

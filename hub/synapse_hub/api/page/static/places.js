@@ -2,6 +2,7 @@
 
 import { counts, fill, find, make } from "./dom.js";
 import { hue } from "./hues.js";
+import { drawPaths } from "./paths.js";
 import { chosen, isUncertain, keyOf, option, ownPlaces, ownProject, rowsOf } from "./selection.js";
 import { ago } from "./times.js";
 import { count, few, total, visible } from "./words.js";
@@ -93,15 +94,20 @@ export function drawPlaces(view, names) {
 	else find("places").replaceChildren(make("p", { class: "card nothing" }, "Agents appear here once they edit a file in a guarded repository. To guard one: ", make("code", {}, "synapse-git install")));
 }
 
-function drawBranch(branch) {
-	const more = branch.files - branch.paths.length;
+function drawBranch(machine, branch) {
+	// Two clones on one machine can have a branch of the same name.
+	const pick = (view) => view.machines
+		.filter((other) => other.namespace === machine.namespace && other.name === machine.name)
+		.flatMap((other) => other.branches)
+		.filter((other) => other.branch === branch.branch && other.paths[0] === branch.paths[0]);
+	const title = visible(`Changed on ${branch.branch ? `the branch ${branch.branch}` : "no branch"} (${machine.name})`);
 	return make("div", { class: "branch" },
 		make("div", { class: "title" }, make("b", {}, branch.branch || "no branch"),
 			branch.changed_at > 0 && make("span", { class: "none" }, "changed ", ago(branch.changed_at)),
 			branch.conflicts.length > 0 &&
 				make("span", { class: "progress conflict" }, `conflicts with your ${few(branch.conflicts.map((name) => `'${name}'`))}`)),
 		branch.agents.map((agent) => make("div", {}, `${agent.name} `, make("span", { class: "none" }, agent.state), agent.task && ` “${agent.task}”`)),
-		make("div", { class: "path" }, branch.paths.join(", "), more > 0 && ` and ${more} more`));
+		make("div", { class: "path" }, drawPaths(branch.paths, branch.files, title, pick)));
 }
 
 export function drawMachine(machine) {
@@ -109,5 +115,5 @@ export function drawMachine(machine) {
 		: make("span", { class: "progress" }, "reported ", ago(machine.heard_at));
 	return make("section", { class: "place card" },
 		make("div", { class: "title" }, make("h3", {}, visible(machine.name)), make("span", { class: "path" }, visible(machine.namespace)), freshness),
-		machine.branches.length ? machine.branches.map(drawBranch) : make("div", { class: "branch none" }, "No unmerged work."));
+		machine.branches.length ? machine.branches.map((branch) => drawBranch(machine, branch)) : make("div", { class: "branch none" }, "No unmerged work."));
 }

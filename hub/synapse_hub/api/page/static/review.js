@@ -2,11 +2,13 @@
 // A "turn" is the agent's work on one prompt. A "part" is a turn or another set of changes, such as the uncommitted ones. A "place" is a worktree.
 
 import { actionButton, markSeen, redo, undo } from "./actions.js";
+import { claimsIn } from "./claims.js";
 import { commandsFor, drawCommand } from "./commands.js";
 import { drawFiles, foldAll } from "./diff.js";
 import { fill, fillSelect, find, make } from "./dom.js";
 import { loadedDiff, loadedTurns } from "./hub.js";
 import { canAct, isReadOnly } from "./link.js";
+import { drawPaths } from "./paths.js";
 import { choose, chosen, isUncertain, keyOf, redraw, rowsOf } from "./selection.js";
 import { ago, moment } from "./times.js";
 import { defaultPart, drawFacts, drawParts, partsOf } from "./turns.js";
@@ -43,7 +45,10 @@ function editsAround(view, place) {
 	return JSON.stringify(siblings.flatMap((other) => other.agents.map((agent) => agent.work)));
 }
 
-const whose = (place, agent) => visible(agent.name ? `Changes by ${agent.name} in ${place.name}` : `Changes in ${place.name}`);
+function whose(place, agent) {
+	if (place.project) return visible(`Claims of ${agent.name}`);
+	return visible(agent.name ? `Changes by ${agent.name} in ${place.name}` : `Changes in ${place.name}`);
+}
 
 /** Draw a drop-down list of the agents. It is for narrow windows, in which the list of worktrees is far below. */
 function drawAgentChoice(view) {
@@ -70,27 +75,33 @@ function unseenIn(view, place, part) {
 	return view.needs_you.filter((item) => canAct(item.repository) && isOwn(item) && item.turns.every(isShown));
 }
 
-function claimsOf(agent) {
-	if (!agent.tasks.length) return "Nothing to review.";
-	const more = agent.files > agent.paths.length ? ` and ${agent.files - agent.paths.length} more` : "";
-	return `Claimed since ${moment(agent.since)}: ${agent.everything ? "everything" : agent.paths.join(", ") + more}`;
+function drawClaimed({ placeKey, agent }) {
+	const pick = (view) => claimsIn(view, placeKey, agent.name);
+	const paths = agent.everything ? "everything" : drawPaths(agent.paths, agent.files, `Claimed by ${agent.name}`, pick);
+	return make("span", {}, `Claimed since ${moment(agent.since)}: `, paths);
 }
 
+/** Return the text above the diff, or null if the agent's claims are all that there is to show. */
 function noteOn(place, agent, turns, part, diff) {
 	const notes = new Set([turns?.problem, diff?.problem, diff?.note].filter(Boolean));
 	if (diff?.cut) notes.add("Only the first part is shown. The diff command shows all of it.");
 	if (notes.size) return [...notes].join(" ");
 	if (!turns || (part && !diff)) return "Loading …";
-	if (!part) return claimsOf(agent);
+	if (!part) return agent.tasks.length ? null : "Nothing to review.";
 	if (part.name === "new" && canAct(place.repository)) return "To undo something, select its turn.";
 	return diff.files.length ? "" : "No changes.";
 }
 
-function drawRights(place) {
-	const acts = canAct(place?.repository);
-	document.body.classList.toggle("acts", acts);
-	if (isReadOnly()) find("rights").textContent = "read-only";
-	else find("rights").textContent = acts || !place ? "" : "read-only: this link acts in another repository";
+function whyReadOnly(place, agent) {
+	if (agent?.machine) return visible(`read-only: this is on the machine ${agent.machine}`);
+	if (isReadOnly()) return "read-only";
+	// A row of claims that count in a whole project has no repository, and nothing to undo.
+	return place?.repository && !canAct(place.repository) ? "read-only: this link acts in another repository" : "";
+}
+
+function drawRights(place, agent) {
+	document.body.classList.toggle("acts", canAct(place?.repository));
+	find("rights").textContent = whyReadOnly(place, agent);
 }
 
 function drawChanges(view, place, agent, part, diff) {
@@ -102,7 +113,7 @@ function drawChanges(view, place, agent, part, diff) {
 	fill(find("summary"), summary ? [["summary", summary]] : [], drawSummary);
 	find("tools").hidden = files.length < 2;
 	fillSelect(find("files"), [["", `All ${count(files.length, "file")}`], ...files.map((file) => [file.name, file.name])], selected?.name || "");
-	drawFiles(selected ? [selected] : files, diff, target, part?.undone === "undone");
+	drawFiles(selected ? [selected] : files, diff, target, part);
 	const commands = commandsFor(place, agent, part, selected).filter(([label]) => !(acts && COMMANDS_WITH_BUTTONS.includes(label)));
 	fill(find("commands"), commands.map((command) => [command[0], command]), drawCommand);
 }
@@ -110,7 +121,7 @@ function drawChanges(view, place, agent, part, diff) {
 export function drawReview(view) {
 	const place = view.worktrees.find((listed) => keyOf(listed) === chosen.worktree);
 	const agent = place && rowsOf(place).find((row) => row.name === chosen.name);
-	drawRights(place);
+	drawRights(place, agent);
 	find("review").hidden = find("turns").hidden = !agent;
 	if (!agent) return;
 	const query = { worktree: place.worktree, writer: agent.name };
@@ -124,7 +135,9 @@ export function drawReview(view) {
 
 	find("whose").textContent = whose(place, agent);
 	find("earlier").hidden = !(turns?.turns?.length >= turnLimit);
-	find("note").textContent = noteOn(place, agent, turns, part, diff);
+	const note = noteOn(place, agent, turns, part, diff);
+	if (note === null) fill(find("note"), [["claims", { placeKey: keyOf(place), agent }]], drawClaimed);
+	else find("note").textContent = note;
 	drawAgentChoice(view);
 	drawParts(parts, part);
 	drawChanges(view, place, agent, part, diff);
