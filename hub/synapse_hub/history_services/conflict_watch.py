@@ -12,6 +12,7 @@ from functools import partial
 from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.base import texts
 from synapse_git.base.repo_paths import from_wire
+from synapse_git.history.recording.recorder import Recorder
 from synapse_git.history.storage.store import FileSet
 from synapse_git.merging.outlines.sources import Recorded
 from synapse_git.protocol.conflict import Conflict
@@ -134,7 +135,7 @@ class ConflictWatch:
             if watched and watched.synced_at:
                 recorder = watched.recorder
                 paths = partial(recorder.store.paths, recorder.id, FileSet.NOT_IGNORED)
-                return Recorded(recorder.head, (id(watched), watched.version), paths)
+                return Recorded(recorder.head, (id(watched), watched.version), paths, partial(_private_paths, recorder))
         return None
 
     def dormant_git_dirs(self, common_dir: str) -> Collection[str]:
@@ -165,6 +166,16 @@ class ConflictWatch:
 
     def publish(self, common_dir: str, findings: Findings) -> None:
         self._post(partial(self._store, common_dir, findings))
+
+
+def _private_paths(recorder: Recorder) -> set[str]:
+    """Return the files that neither HEAD nor the index has, and that no agent has written. Raises: CheckoutError."""
+    new_paths = set()
+    for path, state in recorder.store.files(recorder.id, FileSet.NOT_IGNORED).items():
+        is_by_agent = any(writer.agents and not writer.is_doubtful for writer in state.ownership.owners)
+        if not state.base and not is_by_agent:
+            new_paths.add(path)
+    return new_paths - recorder.tree.added() if new_paths else new_paths
 
 
 def _as_name(text: str) -> str:

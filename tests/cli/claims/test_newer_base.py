@@ -121,6 +121,7 @@ def test_a_squashed_version_is_not_newer_on_either_machine(team):
 def test_a_colleagues_new_file_with_a_space_in_its_name_is_newer(team):
     ana, bob = team
     ana.write("new file", "draft\n")
+    ana.done("git", "add", "new file")
     until(lambda: "has a newer version of new file" in bob.synapse("claim", "new file").err, REPORTED_S)
 
 

@@ -47,6 +47,7 @@ def test_a_claim_says_when_a_colleagues_version_may_not_be_pushed(team):
     a.done("git", "push", "-qu", "origin", "blue")
     assert a.commit("art/committed", "ana").code == 0
     a.write("art/draft")
+    a.done("git", "add", "art/draft")
     switch(a, "warn")
 
     for path in ("art/draft", "art/committed", "art"):
