@@ -1,9 +1,11 @@
 """The history keeps no copy of what Claude Code's sandbox denies."""
 
 import json
+import zlib
 
 import pytest
 
+from synapse_git.agents import sandbox_denials
 from synapse_git.history.storage.selection import RecordingRules
 from tests.simulated_agent.agent import SimulatedAgent
 
@@ -47,6 +49,8 @@ def skipped(root):
         (PROJECT, settings("Read(.env)", enabled=False), []),
         (PROJECT, settings(3, "Read(", "Read(\0)", "Read()", "Read(./.env)", denyRead="keys"), [".env"]),
         (PROJECT, "[not JSON", []),
+        (PROJECT, settings(deny=[".env", {"path": "src", "access": "write"}, {"path": "app"}]), [".env", "app/.env"]),
+        (PROJECT, settings(ask=[{"path": [".env", "keys"]}], allowRead=["keys/public"]), [".env", "keys/a.pem"]),
     ],
 )
 def test_each_form_of_rule_skips_only_its_files(box, root, file, text, expected):
@@ -81,3 +85,59 @@ def test_a_new_rule_applies_at_once_and_recover_says_so(box, repo):
     agent.run_script("rm .env notes")
     assert note in box.synapse("recover", ".env").err and not (repo / ".env").exists()
     assert "sandbox" not in box.done("synapse-git", "recover", "notes")
+
+
+@pytest.fixture
+def managed(box, monkeypatch):
+    """The path of the administrator's settings."""
+    path = box.home / "managed.json"
+    monkeypatch.setattr(sandbox_denials, "PROGRAM", sandbox_denials.PROGRAM._replace(managed_settings=(str(path),)))
+    return path
+
+
+@pytest.mark.parametrize("file", [PROJECT, LOCAL])
+def test_a_projects_tracked_settings_cannot_turn_the_users_sandbox_off(box, root, file):
+    box.write(USER, settings("Read(app/.env)"))
+    box.write(file, settings(enabled=False))
+    box.done("git", "add", "-f", file)
+    assert skipped(root) == ["app/.env"]
+
+
+def test_a_strict_administrator_keeps_the_sandbox_on(box, root, managed):
+    box.write(USER, settings("Read(app/.env)"))
+    box.write(LOCAL, settings(enabled=False))
+    assert skipped(root) == []
+    managed.write_text('{"sandbox": {"allowUnsandboxedCommands": false}}')
+    assert skipped(root) == ["app/.env"]
+
+
+def test_an_administrator_limits_what_a_project_may_allow(box, root, managed):
+    box.write(USER, settings("Read(app/.env)"))
+    box.write(PROJECT, settings(denyRead=["keys"], allowRead=["app/.env", "keys/public"]))
+    assert skipped(root) == ["keys/a.pem"]
+    managed.write_text(settings(denyRead=["~/.ssh"]))
+    assert skipped(root) == ["app/.env", "keys/a.pem"]
+    managed.write_text(settings(allowManagedReadPathsOnly=True))
+    assert skipped(root) == ["app/.env", "keys/a.pem", "keys/public/b.pem"]
+
+
+def stored(box):
+    """Return the bytes of all files in the data directory, with the copies unpacked."""
+    contents = [path.read_bytes() for path in (box.home / ".local/share").rglob("*") if path.is_file()]
+    return b"".join(zlib.decompress(content) if content.startswith(b"x") else content for content in contents)
+
+
+@pytest.mark.parametrize("folder", ["", "src/"])
+def test_a_new_rule_erases_the_earlier_copies(box, repo, claude, folder):
+    box.done("synapse-git", "agents", "install", "claude")
+    agent = claude("writer")
+    agent.write("notes", "kept text\n")
+    agent.write(f"{folder}.env", "KEY=old sesame\n")
+    agent.write(f"{folder}.env", "KEY=new sesame\n")
+    agent.write(f"{folder}.env.gone", "KEY=gone sesame\n")
+    agent.run(f"rm {folder}.env.gone")
+    assert b"new sesame" in stored(box)
+    installed = json.loads((repo / LOCAL).read_text())
+    box.write(folder + LOCAL, json.dumps(installed | json.loads(settings("Read(./.env*)"))))
+    agent.append("notes")
+    assert b"sesame" not in stored(box) and b"kept text" in stored(box)

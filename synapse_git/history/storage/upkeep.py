@@ -136,25 +136,37 @@ def is_empty(store: Store) -> bool:
     return not store.has_records() and not damage.set_aside_at(store.folder)
 
 
-def forget(store: Store, within: str) -> Forgotten:
-    """Erase every copy of the file or directory ``within``, in all worktrees.
+def forget_hidden(store: Store, worktree: int, excluded: selection.Exclusions) -> None:
+    """Erase the copies that were made of a worktree's files before a rule of Claude Code's sandbox hid them."""
+    copied = {path for path, state in store.files(worktree).items() if state.copy.blob}
+    if hidden := [*filter(excluded.is_hidden, copied.union(store.latest_paths(worktree, limit=-1)))]:
+        forget(store, *hidden)
+
+
+def forget(store: Store, *within: str) -> Forgotten:
+    """Erase every copy of the files or directories ``within``, in all worktrees.
 
     A file that is still there is copied again when it next changes.
     """
     if not store.writable:
         raise HistoryError(f"the edit history in {store.folder} is read-only here. {texts.outside_sandbox()}")
     began = time.time()
-    paths, blobs = set[str](), set[str]()
+    paths, blobs, targets = set[str](), set[str](), set(within)
+
+    def is_target(path: str) -> bool:
+        return not targets.isdisjoint(repo_paths.upwards(path))
+
     with store.transaction():
-        entries = [stored for stored in store.all_entries() if repo_paths.covers(within, stored.path)]
+        entries = [stored for stored in store.all_entries() if is_target(stored.path)]
         store.delete_entries([stored.id for stored in entries])
-        parked_lines.forget(store, within)
-        clipboard.forget(store, within)
+        for target in targets:
+            parked_lines.forget(store, target)
+            clipboard.forget(store, target)
         for stored in entries:
             paths.add(stored.path)
             blobs.update(_blobs(stored.entry))
         for worktree, path, state in list(_states(store)):
-            if repo_paths.covers(within, path):
+            if is_target(path):
                 paths.add(path)
                 blobs.add(state.copy.blob)
                 store.put_file(worktree, path, _without_content(state))
