@@ -15,7 +15,7 @@ from synapse_git.base.constants import AGENT_CHECK_DEADLINE_SECONDS
 from synapse_git.base.errors import AnotherHub, SynapseError
 from synapse_git.client.hook_protocol import ATTENDED, WAIT
 from synapse_git.repo import git
-from synapse_hub.guard.agent_hooks import copied_work, unchecked, unexpected_branches
+from synapse_hub.guard.agent_hooks import copied_work, first_commits, unchecked, unexpected_branches
 from synapse_hub.guard.agent_hooks.displaced_hooks import DisplacedHooks
 from synapse_hub.guard.agent_hooks.first_visits import FirstVisits
 from synapse_hub.guard.agent_hooks.hidden_worktrees import HiddenWorktrees, require_directory
@@ -286,6 +286,7 @@ class AgentHooks:
         try:
             if dialect.hides_worktrees and run.home:
                 require_directory(run.event)
+            first_commits.check(run.event, self._guard.sessions.env)
             unexpected_branches.check(self._news.whereabouts, run)
             question = self._calls.begin(run)
             self._news.whereabouts.expect_switch(run)

@@ -25,6 +25,14 @@ def made_checkout(command: ShellCommand) -> str:
     """
     if command.program != "git":
         return forge_commands.new_worktree(command)
+    path = target_of(command)
+    # If the directory already has files, later commands in the new repository could discard them. So such a directory
+    # does not count as a new checkout.
+    return "" if not path or files.names_in(path) else path
+
+
+def target_of(command: ShellCommand) -> str:
+    """Return the directory that a Git command turns into a checkout, even if it has files, or ''."""
     git_arguments = arguments(command.words[1:], GIT_VALUED, leading=True)
     target: Word
     match arguments(git_arguments.operands, _OPTIONS_WITH_VALUE).operands:
@@ -40,8 +48,4 @@ def made_checkout(command: ShellCommand) -> str:
     if not target or start is None:
         return ""
     path = joined(os.path.join(command.directory, start), target)
-    if not os.path.isabs(path) or os.path.lexists(f"{path}/.git"):
-        return ""
-    # If the directory already has files, later commands in the new repository could discard them. So such a directory
-    # does not count as a new checkout.
-    return "" if files.names_in(path) else path
+    return "" if not os.path.isabs(path) or os.path.lexists(f"{path}/.git") else path
