@@ -24,6 +24,10 @@ _MAX_WORDS_OF_PROMPT = 100
 # A text is split in several ways, since a key may contain punctuation, and may stand next to it.
 _WORD_PATTERNS = (r"\w{8,}", r"[\w+/-]{8,}=*", r"""[^\s"'`]{8,}""", r"""[^\s"'`=:;,]{8,}""")
 
+# A whole value, which may have spaces: a quoted string, or what follows `=` or `:`.
+_VALUE_PATTERNS = (r"""["'`]([^"'`\n]{8,200})(?=["'`])""", r"(?m)[=:] *([^\n=:]{8,200}?)\s?$", r"[=:] *(\w{8,})")
+_ORDINARY_WORD = r"[A-Za-z]{1,13}"
+
 
 class _Hashes(NamedTuple):
     """The content of the file: the key for hashing, and the hashes, oldest first."""
@@ -41,6 +45,9 @@ def note(env: Mapping[str, str], prompt: str) -> None:
     with_digit = [word for word in _words(prompt) if re.search(r"\d", word)]
     possible_secrets = [_as_possible_secret(word) for word in with_digit[:_MAX_WORDS_OF_PROMPT]]
     to_hash = possible_secrets + secret_text.find(prompt)
+    for value in secret_text.find_assigned(prompt):
+        # "Fix the reset password: currently it fails" must not make a secret of each later "currently".
+        to_hash.append(_as_whole_value(value) if re.fullmatch(_ORDINARY_WORD, value) else value)
     if not to_hash:
         return
     folder = agent_tasks.folder(env)
@@ -60,10 +67,17 @@ def copied(env: Mapping[str, str], text: str, secrets: Collection[str]) -> list[
     if not known:
         return []
     # What looked like a secret in the prompt counts wherever it stands in the text.
-    secret_in_prompt = [word for word in (*secrets, *_words(text)) if _hash(key, word) in known]
+    values = [*secrets, *{*re.findall(pattern, text) for pattern in _VALUE_PATTERNS}]
+    secret_in_prompt = [word for word in (*values, *_words(text)) if _hash(key, word) in known]
     # What was only a word with a digit in the prompt counts if it looks like a secret in the text.
     word_in_prompt = [secret for secret in secrets if _hash(key, _as_possible_secret(secret)) in known]
-    return secret_in_prompt + word_in_prompt
+    value_in_prompt = [value for value in values if _hash(key, _as_whole_value(value)) in known]
+    return secret_in_prompt + word_in_prompt + value_in_prompt
+
+
+def _as_whole_value(word: str) -> str:
+    """Add a prefix that marks a password which counts only where it is a whole value."""
+    return f"value {word}"
 
 
 def _as_possible_secret(word: str) -> str:

@@ -89,6 +89,7 @@ def test_a_secret_is_found_and_masked(text, secret):
         "private_key = '/etc/ssl/server2.key'",
         "max_tokens = 100000",
         "passenger = 'ana2024'; secretary = 'ben2024'",
+        "First pass: refactoring. Then { token: accessToken }, if password == something",
         'token_type = "oauth2"; secret_name = "prod-db-v2"; tokenizer = "cl100k_base"',
         "The password is base64 encoded",
         f"Reject files that begin with -----BEGIN RSA {PRIVATE}, and do not push",
@@ -101,6 +102,21 @@ def test_a_secret_is_found_and_masked(text, secret):
 )
 def test_ordinary_text_is_kept(text):
     assert secret_text.masked(text) == text
+
+
+@pytest.mark.parametrize(
+    ("text", "password"),
+    [
+        ("Send with SMTP_PASSWORD={}, and do not push", "qvhzkwmtrbxlnjfd"),
+        ("SMTP_PASS={} is the login", "qwzr tkpl mnvb xsad"),
+        ('{{"password": "{}"}}', "ana's old cat"),
+        ("DB_PASSWORD_PROD={}", "old.grey.cat"),
+        ("The mail password: {}", "12983476"),
+    ],
+)
+def test_any_value_under_a_passwords_name_is_masked(text, password):
+    assert secret_text.find_assigned(text.format(password)) == [password]
+    assert secret_text.masked(text.format(password)) == text.format("***")
 
 
 def test_nearly_all_random_tokens_are_found_without_a_name():
@@ -137,7 +153,9 @@ def test_only_private_keys_and_live_tokens_are_real_by_form(text, is_live):
     assert bool(secret_text.find_live(text)) == is_live
 
 
-@pytest.mark.parametrize("unit", ["a", "aB1", "eyJ", "key=", "://a:", "https://", "sk-", "-----BEGIN ", "token ", "A_"])
+@pytest.mark.parametrize(
+    "unit", ["a", "aB1", "eyJ", "key=", "://a:", "https://", "sk-", "-----BEGIN ", "token ", "A_", "token='"]
+)
 def test_the_time_is_linear_in_the_text(unit):
     def cost(count):
         began = time.process_time()

@@ -50,7 +50,8 @@ def alarms(repository):
             options = ("-r", "-z", "--root", "--name-only", "--no-commit-id")
             paths = git(repository, "diff-tree", *options, commit).split("\0")
             entries = {path: objects.entry(commit, path) for path in paths[:-1]}
-            yield commit, [one.place for one in secret_check.new_secrets(tree, parents, entries, lambda *_: ())]
+            secrets = secret_check.new_secrets(tree, parents, entries, lambda *_: (), lambda *_: True)
+            yield commit, [secret.place for secret in secrets]
 
 
 def missed_keys(alphabet, length, count, seed=0):

@@ -102,3 +102,8 @@ def test_an_undos_preview_shows_no_untracked_secret(box, repo):
 def test_a_lock_names_only_its_program(box, repo):
     shown = box.synapse("with", "db", "--", "sh", "-c", "synapse-git status --json # glacier").json()
     assert [claim["note"] for claim in shown["claims"]] == ["sh"]
+
+
+def test_a_claims_note_is_masked(box, repo):
+    box.done("synapse-git", "claim", "src", "--note", f"try {KEY} with PASSWORD=sunshine")
+    assert "try *** with PASSWORD=***" in box.done("synapse-git", "status", "--json")

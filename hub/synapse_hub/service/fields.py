@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from synapse_git.base import constants, repo_paths
+from synapse_git.base import constants, repo_paths, secret_text
 from synapse_hub.core.commands import Body, OfferResource, TakeClaim
 from synapse_hub.core.refusals import Rejected
 
@@ -99,7 +99,9 @@ _CHECKS: dict[str, Callable[[Any, str], Any]] = {
     "status": label,
     "client_msg_id": label,
     "layers": lambda layers, field: tuple(label(layer, field) for layer in layers),
-    **dict.fromkeys(("note", "reason", "copies"), remark),
+    # Other agents, and a team's other machines, read a claim's note.
+    "note": lambda note, field: secret_text.masked(remark(note, field)),
+    **dict.fromkeys(("reason", "copies"), remark),
     "repository": remark,
     "branch": remark,
     **dict.fromkeys(("text", "reason_text"), lambda text, field: remark(_not_blank(text, field), field)),

@@ -32,7 +32,8 @@ def read(words: GitWords) -> CommitOptions:
     for key, value in words.settings.items():
         if key.startswith(_KEPT_SETTINGS) and value is not None:
             settings += ["-c", f"{key}={value}"]
-    return CommitOptions(_message(words), tuple(flags), tuple(settings))
+    typed_message = "\n\n".join(filter(None, words.all_values("m", "message")))
+    return CommitOptions(_message(words), tuple(flags), tuple(settings), typed_message=typed_message)
 
 
 def _word(name: str, value: str) -> str:

@@ -124,12 +124,14 @@ class CommitOptions(NamedTuple):
         flags: the other options, one word each.
         settings: Git's ``-c`` options.
         selection: the options that only `synapse-git commit` has, such as ``--of``.
+        typed_message: the text of all ``-m`` options, as far as it is known. It may have several lines.
     """
 
     message: tuple[str, ...] = ()
     flags: tuple[str, ...] = ()
     settings: tuple[str, ...] = ()
     selection: tuple[str, ...] = ()
+    typed_message: str = ""
 
 
 @dataclass(frozen=True)

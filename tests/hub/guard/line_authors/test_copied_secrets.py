@@ -140,7 +140,8 @@ def test_a_token_that_a_script_has_made_up_needs_no_approval(agent):
 @pytest.mark.parametrize(
     ("path", "expected"),
     [
-        ("src/.env.bak", True),
+        ("src/.env", True),
+        ("src/.env.test", False),
         ("src/secrets/.gitkeep", False),
         ("src/credentials/Form.vue", False),
         ("src/.github/workflows/scan-secrets.yml", False),
@@ -148,7 +149,7 @@ def test_a_token_that_a_script_has_made_up_needs_no_approval(agent):
 )
 def test_a_new_file_of_the_agent_counts_by_its_name(agent, path, expected):
     agent.write(path, "DEBUG=1\n")
-    assert is_asked(agent) == expected
+    assert is_asked(agent, "git add -f src && git commit -qm work") == expected
 
 
 def test_a_new_secret_in_a_tracked_secret_file_needs_approval(box, agent):
@@ -247,6 +248,11 @@ def test_an_override_does_not_replace_the_approval(box, agent):
         ("DATABASE_PASSWORD=correcthorsebattery", True),
         ("JWT_SECRET=supersecretkey", False),
         ("NODE_ENV=preproduction", False),
+        ('SMTP_PASSWORD="qwzr tkpl mnvb xsad"', True),
+        ("password: my old cat # mail", True),
+        ("DB_PASS=devonshire", True),
+        ("DB_PASSWORD=postgres", False),
+        ("TOKEN_LIFETIME=86400000", False),
     ],
 )
 def test_a_template_that_is_copied_from_env_needs_approval_for_its_secrets(box, agent, line, is_secret):
@@ -260,3 +266,101 @@ def test_a_copied_key_is_found_at_the_end_of_a_file_among_many(box, agent):
     agent.run("mkdir src/many && for n in $(seq 200); do echo $n >src/many/$n; done")
     agent.write("src/new.py", "".join(f"line_{number} = {number}\n" for number in range(2500)) + NAMED)
     assert is_asked(agent)
+
+
+@pytest.mark.parametrize(
+    ("prompt", "text", "expected"),
+    [
+        ("Use SMTP_PASSWORD=qvhzkwmtrbxlnjfd", "# logs in with qvhzkwmtrbxlnjfd\n", True),
+        ("Use SMTP_PASSWORD=qwzr tkpl mnvb xsad for it", 'login("ana", "qwzr tkpl mnvb xsad")\n', True),
+        ("Its password: sunshine", 'login("ana", "sunshine")\n', True),
+        ("Fix the reset password: currently it fails", "# This is currently slow.\n", False),
+    ],
+)
+def test_any_password_that_a_prompt_assigns_needs_approval(agent, prompt, text, expected):
+    agent.event("UserPromptSubmit", prompt=prompt)
+    agent.write("src/new.py", text)
+    assert is_asked(agent) == expected
+
+
+def test_a_password_from_an_ignored_file_of_any_name_needs_approval(box, agent):
+    save(box, "private/mail.ini", "password = my old cat\n")
+    agent.run("cp private/mail.ini src/")
+    assert is_asked(agent)
+
+
+def test_a_label_that_the_user_has_written_is_no_password(box, agent):
+    save(box, "de.json", '{"password": "Kennwort"}\n')
+    agent.write("src/new.py", 'password = "Kennwort"\n')
+    assert not is_asked(agent)
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        f"git commit -qam work -m 'Tested with {KEY}'",
+        f"git commit -q --amend -m 'Tested with {LIVE}'",
+        f"echo 'Tested with {KEY}' | git commit -qaF -",
+        f"GIT_EDITOR='echo Tested with {KEY} >' git commit -qa",
+        f"synapse-git commit -m 'Tested with {KEY}'",
+    ],
+    ids=["-m", "amend", "pipe", "editor", "ours"],
+)
+def test_a_secret_in_the_message_needs_approval_once(box, agent, command):
+    agent.run("git commit -q --allow-empty -m start")
+    save(box, ".env", NAMED)
+    if "--amend" in command:
+        command += " --allow-empty"
+    else:
+        agent.append("src/a.py")
+    assert is_asked(agent, command)
+    assert "Tested" not in box.done("git", "log")
+    assert agent.run(command, yes=True).confirmed
+    assert not is_asked(agent, "git commit -q --amend --allow-empty --no-edit")
+
+
+def test_a_commit_passes_with_a_message_that_leaves_the_secret_out(box, agent):
+    save(box, ".env", NAMED)
+    agent.append("src/a.py")
+    refused = agent.run(f"git commit -qam 'Use {KEY}'", check=False)
+    assert "its message" in refused.text and "leaves the secret out" in refused.text
+    assert not is_asked(agent, f"git commit -qam 'Revert {KEY[::-1]}'")
+
+
+@pytest.mark.parametrize("copier", ["agent", "user"])
+def test_a_made_up_password_needs_no_approval_after_it_is_copied_to_env(box, agent, copier):
+    line = "DATABASE_URL=postgres://app:devpass123@localhost/app\n"
+    save(box, ".env", "PORT=3000\n")
+    agent.write("src/.env.example", line)
+    if copier == "agent":
+        agent.run("cat src/.env.example >>.env")
+    else:
+        save(box, ".env", line)
+    assert not is_asked(agent)
+
+
+def test_a_key_stays_a_copy_if_its_source_is_written_again(box, agent):
+    save(box, ".env", NAMED)
+    agent.write("src/new.py", NAMED)
+    agent.append(".env", "PORT=3000")
+    assert is_asked(agent)
+
+
+def test_a_key_that_one_call_writes_to_env_and_a_template_needs_approval(agent):
+    agent.run(f"echo API_KEY={KEY} | tee src/.env.example .env")
+    assert is_asked(agent)
+
+
+@pytest.mark.parametrize(
+    ("command", "expected"),
+    [
+        ("echo save-exact=true >src/.npmrc", False),
+        ("echo 'password: my old cat' >src/secrets.yml", True),
+        (f"echo {KEY} >src/master.key", True),
+        ("cp .env src/.env.bak", True),
+    ],
+)
+def test_an_agents_file_with_a_secrets_name_is_judged_by_its_lines(box, agent, command, expected):
+    save(box, ".env", "PIN=4711\n")
+    agent.run(command)
+    assert is_asked(agent) == expected
