@@ -184,6 +184,7 @@ class Conflict(msgspec.Struct, frozen=True):
         ours: a worktree or branch on this machine.
         since: when a hub first found the conflict, in Unix seconds, or 0.
         change: None if the other side's lines are not on this machine, or were not searched for.
+        push_state: of the other side's changes to the conflicting files. It is '' for a base branch.
     """
 
     ours: Party
@@ -193,6 +194,7 @@ class Conflict(msgspec.Struct, frozen=True):
     caveat: Caveat = ""
     breaks: tuple[Break, ...] = ()
     change: ChangeLocation | None = None
+    push_state: PushState = ""
 
     @property
     def certain(self) -> list[Clash]:

@@ -59,6 +59,14 @@ def test_a_change_is_listed_once_until_this_checkout_has_it(team):
     assert changes(b) == [("fix-214", ["src/b.py"], "partly pushed")]
 
 
+def test_a_conflicts_notice_says_that_the_other_change_is_pushed(team):
+    a, b = team
+    a.done("sh", "-ec", "git commit -qam retry; git push -qu origin HEAD")
+    until(lambda: changes(b) == [("fix-214", ["src/a.py"], "pushed")])
+    told = SimulatedAgent.started(b).append("src/a.py", "mine").told
+    assert "Its change is pushed, but not fetched here." in told and "same task" in told
+
+
 def test_a_squashed_branch_is_no_news_although_its_author_has_not_fetched(team):
     a, b = team
     a.done("sh", "-ec", r"printf '\0' >logo.png; git add .; git rm -q src/b.py; git commit -qm retry")

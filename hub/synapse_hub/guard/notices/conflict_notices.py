@@ -45,6 +45,7 @@ _MAX_AGENTS = 1000
 _MAX_WORKTREES = 3
 _MAX_ENTRIES = 50
 _GO_ON = "Go on with your task, and resolve this when you update your branch."
+_SAME_TASK = "But if that branch seems to do the same task as yours, tell the user before you edit more."
 _NOT_COMMITTED = "An update brings those edits only after they are committed."
 
 
@@ -143,7 +144,9 @@ class ConflictNotices:
                     new_conflicts.append(_narrowed(conflict, new_items))
                 keys += [prefix + _key(conflict, item) for item in own_items]
         if keys:
-            self._notices.say(agent, self._text(agent, here, directory, new_conflicts, reminders), keys[:_MAX_KEYS])
+            known_sides = {key.removeprefix(prefix).partition(" ")[0] for key in told_earlier}
+            text = self._text(agent, here, directory, new_conflicts, reminders, known_sides)
+            self._notices.say(agent, text, keys[:_MAX_KEYS])
 
     def _just_ended(self, agent: str, prefix: str, conflicts: Sequence[Conflict], told: Collection[str]) -> list[Clash]:
         """Remember the current clashes, and return the reported ones that have gone since the previous hook."""
@@ -180,11 +183,18 @@ class ConflictNotices:
         return False
 
     def _text(
-        self, agent: str, here: Checkout, directory: str, conflicts: Sequence[Conflict], reminders: Sequence[Conflict]
+        self,
+        agent: str,
+        here: Checkout,
+        directory: str,
+        conflicts: Sequence[Conflict],
+        reminders: Sequence[Conflict],
+        known_sides: Collection[str],
     ) -> str:
         """Return the notice's text.
 
         The new ``conflicts`` that the agent can act on come first, then the other new ones, then the ``reminders``.
+        ``known_sides`` has the `_side_key` of each side whose conflict the agent has already heard of.
         """
         quotes = ConflictQuotes(here, excerpts.MAX_LINES)
         conflicts = sorted(conflicts, key=lambda conflict: not (conflict.breaks or _to_act_on(conflict)))
@@ -199,11 +209,14 @@ class ConflictNotices:
                 continue
             advice += own_advice
             lines += self._describe(here, subject, other, conflict, quotes)
-            if log_hint := wording.log_advice(conflict, directory):
-                lines.append(f"  {log_hint}")
+            hints = wording.push_state(conflict), wording.log_advice(conflict, directory)
+            lines += [f"  {hint}" for hint in hints if hint]
+        lines += dict.fromkeys(advice)
+        # We cannot tell two agents with one task from two tasks that meet in a file. The agent can.
+        if any(_may_be_same_task(one) and _side_key(one.theirs) not in known_sides for one in conflicts[:_MAX_SIDES]):
+            lines[-1] += f" {_SAME_TASK}"
         if len(conflicts) > _MAX_SIDES:
             lines.append(f"For {len(conflicts) - _MAX_SIDES} more:  synapse-git conflicts")
-        lines += dict.fromkeys(advice)
         if reminders:
             sides = [
                 f"with {self._other_side(agent, here, conflict)} in {_locations(conflict.files)}"
@@ -221,7 +234,7 @@ class ConflictNotices:
             fact = f"{subject} will break when it is merged with {other}: {what}."
         elif conflict.certain:
             fact = f"{subject} will conflict with {other} in {_locations(conflict.certain)}. Yours came first."
-            return f"synapse-git: {fact} Go on: whoever merges second resolves it."
+            return f"synapse-git: {fact} {wording.push_state(conflict)} Go on: whoever merges second resolves it."
         else:
             fact = _also_changes(other, conflict)
         return f"synapse-git: {fact} You need not do anything."
@@ -340,11 +353,12 @@ def _key(conflict: Conflict, item: Clash | Break) -> str:
     """
     if isinstance(item, Break):
         return f"{conflict.theirs.id} {item.kind} {item.name} {show(from_wire(item.path))}"
-    theirs = conflict.theirs
+    return f"{_side_key(conflict.theirs)} {_file_key(item)}"
+
+
+def _side_key(theirs: Party) -> str:
     # Use the branch name, because the side's id changes when its worktree is removed.
-    if theirs.branch and not theirs.is_base:
-        return f"{theirs.machine}/{theirs.branch} {_file_key(item)}"
-    return f"{theirs.id} {_file_key(item)}"
+    return f"{theirs.machine}/{theirs.branch}" if theirs.branch and not theirs.is_base else theirs.id
 
 
 def _file_key(clash: Clash) -> str:
@@ -387,6 +401,11 @@ def _leaves_it_to_them(conflict: Conflict, item: Clash | Break) -> bool:
     if item.is_about_number:
         return item.ours_first
     return conflict.theirs.kind in ("worktree", "outline") and item.ours_first
+
+
+def _may_be_same_task(conflict: Conflict) -> bool:
+    """Return true if the other side is unmerged, and certainly changes the same places as ours."""
+    return bool(conflict.certain) and not conflict.theirs.is_base and conflict.caveat != "unfetched"
 
 
 def _to_act_on(conflict: Conflict) -> list[Clash]:

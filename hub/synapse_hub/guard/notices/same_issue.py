@@ -13,7 +13,7 @@ from synapse_git.agents.agent_names import session_of
 from synapse_git.base import texts
 from synapse_git.base.bounded import put_newest
 from synapse_git.base.constants import NAMES_TREE
-from synapse_git.base.repo_paths import show
+from synapse_git.base.repo_paths import from_wire, show
 from synapse_git.merging.outlines.unmerged_changes import Wanted
 from synapse_git.protocol.unmerged import NAMED_PATHS, UnmergedChange
 from synapse_git.repo import refs
@@ -91,7 +91,7 @@ class SameIssue:
         """Describe the claims of others on names for the ``asked`` issues, by the key under which each is told."""
         rows = {}
         for claim in self._services.claims.of_all_machines(here.namespace(), NAMES_TREE):
-            for name in claim.paths:
+            for name in map(from_wire, claim.paths):
                 issues = asked & issue_keys.of_name(name)
                 if not issues or claim.revoked or self._sessions.is_held_for(agent, claim):
                     continue

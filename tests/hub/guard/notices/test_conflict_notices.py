@@ -30,9 +30,9 @@ def test_both_agents_are_warned_once_per_conflicting_file(box, agents):
     later = ben.edit("near", "line 10\n", "ben\n").told
     assert "will conflict with branch ana (claude-1)" in later
     assert "near, line 10: both change" in later and "\n    10|ana\n" in later
-    assert later.endswith("resolve this when you update your branch.") and "user" not in later
+    assert "\n  Its change is not pushed.\nGo on with your task, and resolve this when you update your branch." in later
     earlier = ana.edit("near", "line 1\n", "one\ntwo\n").told
-    assert "near, line 11." in earlier and earlier.endswith("whoever merges second resolves it.")
+    assert "near, line 11." in earlier and "whoever merges second resolves it." in earlier
     assert len(earlier.removeprefix("Your edit was made.\n").splitlines()) == 1
     assert "far" not in later + earlier
     assert ana.edit("near", "ana\n", "again\n").told == ben.run("true").told == ""
@@ -45,6 +45,15 @@ def test_both_agents_are_warned_once_per_conflicting_file(box, agents):
     assert "ana and ben conflict in near" in box.synapse("status").out
     (ben.cwd / "near").write_text(LINES)
     until(lambda: "conflict" not in box.synapse("status").out)
+
+
+def test_only_the_first_notice_about_a_branch_asks_whether_it_does_the_same_task(box, agents):
+    ana, ben = agents
+    for path in ("near", "far"):
+        ana.edit(path, "line 10\n", "ana\n")
+    assert ben.edit("near", "line 10\n", "ben\n").told.endswith("tell the user before you edit more.")
+    assert ben.edit("far", "line 10\n", "ben\n").told.endswith("resolve this when you update your branch.")
+    assert ana.heard_by_next_call().count("same task") == 1
 
 
 def test_a_scripts_conflict_is_reported_at_once_and_at_commit_and_push(box, agents):
@@ -87,7 +96,7 @@ def test_uncommitted_edits_on_main_are_described_as_uncommitted(box, repo):
     box.done("sh", "-ec", "echo person >src/a.py; git worktree add -q ../ana")
     told = SimulatedAgent.started(box, repo.parent / "ana").write("src/a.py", "ana\n").told
     assert "will conflict with uncommitted edits on branch main when" in told and "1|person" in told
-    assert told.endswith("An update brings those edits only after they are committed.")
+    assert "An update brings those edits only after they are committed." in told
 
 
 def test_the_earlier_writer_is_not_reminded_at_its_commit(agents):
@@ -150,6 +159,7 @@ def test_a_conflict_is_not_reported_again_after_its_branch_is_merged(box, agents
     ana.run("echo ana >far; git commit -qam far")
     box.done("sh", "-ec", merge)
     told = ben.heard_by_next_call()
+    assert "same task" not in told and "pushed" not in told
     assert "main when they are merged:\n  far" in told and "near, line" not in told
 
 
