@@ -158,8 +158,12 @@ _GEMINI = {
     "general": {"enableAutoUpdate": False},
     "privacy": {"usageStatisticsEnabled": False},
 }
-# Qwen Code runs a project's hooks only in a trusted folder, or after the user has approved them in its terminal.
-_QWEN_SECURITY = {"auth": {"selectedType": "openai"}, "folderTrust": {"enabled": True}}
+_QWEN = _GEMINI | {
+    # Qwen Code runs a project's hooks only in a trusted folder, or after the user has approved them in its terminal.
+    "security": {"auth": {"selectedType": "openai"}, "folderTrust": {"enabled": True}},
+    # Its request for a suggested next prompt would be taken for the start of a turn.
+    "ui": {"enableFollowupSuggestions": False},
+}
 _COPILOT = Program(
     hooks="copilot",
     package="@github/copilot-linux-x64@1.0.102",
@@ -307,7 +311,7 @@ PROGRAMS: dict[str, Program] = {
         chat=Chat(["--yolo"], "Type your message", queues=""),
         env={"OPENAI_API_KEY": "none", "OPENAI_BASE_URL": "@URL@/v1", "OPENAI_MODEL": "local"},
         files={
-            ".qwen/settings.json": json.dumps({**_GEMINI, "security": _QWEN_SECURITY}),
+            ".qwen/settings.json": json.dumps(_QWEN),
             ".qwen/trustedFolders.json": '{"@REPO@": "TRUST_FOLDER"}',
         },
     ),

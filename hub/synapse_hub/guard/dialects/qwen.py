@@ -62,7 +62,7 @@ class Qwen(ClaudeShaped):
             return parsed._replace(prompts=not parsed.subagent)
         if parsed.moment is not Moment.PROMPT:
             return parsed
-        # Qwen Code also runs the prompt hook, without a prompt, whenever it sends tool results to the model.
+        # Older versions also run the prompt hook, without a prompt, whenever they send tool results to the model.
         if not parsed.prompt:
             return parsed._replace(moment=Moment.BATCH_END)
         # At a new prompt, no tool call is still running, although no hook reports the end of a call that the user has
