@@ -7,10 +7,6 @@ from enum import Enum
 
 from synapse_git.base import constants
 
-# A change of a file with Git's attribute `lockable` takes a claim whose task begins with this. The claim is no kind of
-# its own, since it counts as explicit.
-LOCKABLE_PREFIX = "lockable:"
-
 
 class ClaimKind(Enum):
     """The way in which a claim was taken. The value is the prefix of the task's id."""
@@ -23,6 +19,13 @@ class ClaimKind(Enum):
     COMMAND = constants.COMMAND
     # The claim reserves a worktree while `synapse-git land` merges the worktree's branch.
     LANDING = constants.LANDING
+    # A change of a file with Git's attribute `lockable` has taken the claim, for the user of its machine.
+    LOCKABLE = "lockable:"
+
+    @property
+    def is_lasting(self) -> bool:
+        """True if the claim outlasts an edit or a command, and can wait for a merge."""
+        return self in (ClaimKind.EXPLICIT, ClaimKind.LOCKABLE)
 
     @staticmethod
     def of(task_id: str) -> ClaimKind:
@@ -32,8 +35,3 @@ class ClaimKind(Enum):
 
 
 _BY_PREFIX = {kind.value: kind for kind in ClaimKind}
-
-
-def is_lockable(task_id: str) -> bool:
-    """Return true if a change of a lockable file has taken this task's claim."""
-    return task_id.startswith(LOCKABLE_PREFIX)

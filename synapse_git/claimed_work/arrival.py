@@ -9,7 +9,7 @@ Functions may raise `CheckoutError`.
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.claimed_work import file_changes
@@ -64,10 +64,21 @@ class _FileHistory(NamedTuple):
         return bool(self.changes) and self.changes[-1].after == self.reported.version
 
     def ranges(self) -> Iterator[_Range]:
-        for last, last_change in enumerate(self.changes):
-            earliest = max(last + 1 - _MAX_RANGE_LENGTH, 0)
-            for first in {0, *range(earliest, last + 1)}:
-                yield _Range(first, last, self.changes[first].through(last_change))
+        return _ranges(self.changes)
+
+
+def _ranges(changes: Sequence[Change]) -> Iterator[_Range]:
+    for last, last_change in enumerate(changes):
+        earliest = max(last + 1 - _MAX_RANGE_LENGTH, 0)
+        for first in {0, *range(earliest, last + 1)}:
+            yield _Range(first, last, changes[first].through(last_change))
+
+
+class Since(NamedTuple):
+    """A question about the base branch: what has it done to the file ``path`` since its ``commit``?"""
+
+    commit: str
+    path: str
 
 
 def merged(repository: git.Access, reports: Sequence[WorkReport], tips: Mapping[str, str]) -> set[WorkReport]:
@@ -93,6 +104,17 @@ def arrived_files(
     return arrived
 
 
+def received(repository: git.Access, tip: str, questions: Collection[Since]) -> dict[Since, list[Change]]:
+    """Return each change that the base branch at ``tip`` has received, in one commit or in several.
+
+    A later revert takes nothing out of the answer.
+    """
+    graph = CommitGraph(repository, [tip, *(question.commit for question in questions)])
+    answerable = [question for question in questions if graph.contains(tip, question.commit)]
+    changes = _changes_since(repository, graph, tip, answerable)
+    return {question: [each.combined for each in _ranges(changes.get(question, []))] for question in questions}
+
+
 # ---- reading Git ----
 
 
@@ -116,42 +138,37 @@ def _read_histories(
 
     histories = {}
     for tip, reports_of_tip in reports_by_tip.items():
-        changes_by_path = _read_changes(repository, graph, tip, reports_of_tip)
+        questions = {Since(report.base_commit, file.version.path) for report in reports_of_tip for file in report.files}
+        changes = _changes_since(repository, graph, tip, questions)
         for report in reports_of_tip:
-            histories[report] = [*_histories_since(report, graph, tip, changes_by_path)]
+            is_new = [_is_new(graph, tip, report.base_commit, commit) for commit in report.commits]
+            has_holders_commits = bool(is_new) and all(is_new)
+            histories[report] = [
+                _FileHistory(file, changes[Since(report.base_commit, file.version.path)], has_holders_commits)
+                for file in report.files
+            ]
     return histories
 
 
-def _read_changes(
-    repository: git.Access, graph: CommitGraph, tip: str, reports: Sequence[WorkReport]
-) -> Mapping[str, list[Change]]:
-    """Return the changes of each reported path, oldest first, from the oldest of the ``reports`` up to ``tip``."""
-    parents_and_commits = [*graph.first_parents(tip, until=[report.base_commit for report in reports])]
-    reported_files = [*report.files for report in reports]
-    paths = {file.version.path for file in reported_files}
+def _changes_since(
+    repository: git.Access, graph: CommitGraph, tip: str, questions: Collection[Since]
+) -> dict[Since, list[Change]]:
+    """Answer each question with the changes of the first-parent commits up to ``tip``, oldest first."""
+    parents_and_commits = [*graph.first_parents(tip, until=[question.commit for question in questions])]
+    paths = {question.path for question in questions}
     changes_by_path = defaultdict[str, list[Change]](list)
     for changes_of_commit in file_changes.in_spans(repository, reversed(parents_and_commits), paths).values():
         for path, change in changes_of_commit.items():
             changes_by_path[path].append(change)
-    return changes_by_path
+    return {
+        Since(start, path): [change for change in changes_by_path[path] if _is_new(graph, tip, start, change.span[1])]
+        for start, path in questions
+    }
 
 
-def _histories_since(
-    report: WorkReport, graph: CommitGraph, tip: str, changes_by_path: Mapping[str, list[Change]]
-) -> Iterator[_FileHistory]:
-    """Yield the history of each file of ``report``, without the changes that are older than the report."""
-
-    def is_new_in_base(commit: str) -> bool:
-        return graph.contains(tip, commit) and not graph.contains(report.base_commit, commit)
-
-    has_holders_commits = bool(report.commits) and all(map(is_new_in_base, report.commits))
-    for file in report.files:
-        new_changes = []
-        for change in changes_by_path[file.version.path]:
-            _parent, commit = change.span
-            if is_new_in_base(commit):
-                new_changes.append(change)
-        yield _FileHistory(file, new_changes, has_holders_commits)
+def _is_new(graph: CommitGraph, tip: str, start: str, commit: str) -> bool:
+    """Return true if a branch has gained ``commit`` between ``start`` and ``tip``."""
+    return graph.contains(tip, commit) and not graph.contains(start, commit)
 
 
 def _read_patches(repository: git.Access, histories: Iterable[_FileHistory]) -> _Patches:

@@ -12,12 +12,13 @@ run Git in the git dir, so that no checkout's `.gitattributes` affects the patch
 import hashlib
 import re
 from collections import defaultdict
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from itertools import batched
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths
-from synapse_git.repo import commit_logs, git
+from synapse_git.repo import blob_patches, commit_logs, git
+from synapse_git.repo.blob_patches import SavedFile
 from synapse_git.repo.file_versions import FileVersion
 
 # The full ids of two commits to compare: the old side, then the new side.
@@ -117,6 +118,19 @@ def hunks(repository: git.Access, changes: Collection[Change]) -> dict[Change, l
         patch = _compare(repository, spans, ("-r", "--no-commit-id", *_PATCH), paths, ok=(0, _LACKS_OBJECT))
         hunks_by_blobs |= _parse_hunks(patch)
     return {change: hunks_by_blobs.get(_Blobs.of(change), []) for change in changes}
+
+
+def hunks_of_blobs(
+    common_dir: str, changes: Collection[Change], saved: Mapping[str, SavedFile]
+) -> dict[Change, list[bytes]]:
+    """Return the `hunks` of changes that need not be committed. ``saved`` has the files with uncommitted blobs, by id.
+
+    A change is left out if a partial clone lacks one of its blobs.
+    """
+    patch, missing = blob_patches.between(common_dir, {*map(_Blobs.of, changes)}, saved, _PATCH)
+    hunks_by_blobs = _parse_hunks(patch)
+    readable = [change for change in changes if missing.isdisjoint(_Blobs.of(change))]
+    return {change: hunks_by_blobs.get(_Blobs.of(change), []) for change in readable}
 
 
 def digest(change: Change, its_hunks: Collection[bytes]) -> str:

@@ -82,8 +82,6 @@ class Work(msgspec.Struct):
         pushes: the holder's latest push of claimed files to each remote branch, by its name there.
         has_further_work: the last report on this repository did not list all of the work, as when some was unpushed.
             This is needed once the repository is deleted.
-        drops_deleted: deleting the last branch that has some unmerged work gives that work up. This is set for a claim
-            on files with Git's ``lockable`` attribute.
     """
 
     git_dirs: set[str] = set()
@@ -95,7 +93,6 @@ class Work(msgspec.Struct):
     surveyed: set[str] = set()
     pushes: dict[str, Push] = {}
     has_further_work: bool = False
-    drops_deleted: bool = False
 
 
 class Unmerged(NamedTuple):
@@ -290,25 +287,6 @@ def head_of(git_dir: str) -> str:
 # ---- what happens between two surveys ----
 
 
-def begin(git_dir: str) -> Work:
-    """Return the `Work` of a change of lockable files that is made in a checkout now, on its present branch."""
-    ref, stashes = head_of(git_dir), refs.stash(refs.common_dir(git_dir))
-    return Work(git_dirs={git_dir}, granted_on=ref, branches={ref: ""}, older_stashes=stashes, drops_deleted=True)
-
-
-def include(work: Work, other: Work) -> None:
-    """Let ``work`` also track the checkouts, branches and stash entries of ``other``, a result of `begin`."""
-    # Only `begin` sets `drops_deleted`.
-    is_first_change = not work.drops_deleted
-    if is_first_change:
-        # A survey may already have filled in these fields, but from a later moment than the change.
-        work.granted_on = other.granted_on
-        work.older_stashes = other.older_stashes
-        work.drops_deleted = True
-    work.git_dirs |= other.git_dirs
-    work.branches = other.branches | work.branches
-
-
 def earlier_pushes(snapshot: Branches, covered: Covered) -> dict[str, Push]:
     """Return a clone's unmerged pushes of claimed files, so that checks accept the holder's earlier pull requests."""
     not_merged = [f"^{mainline.published.commit}" for mainline in snapshot.mainlines.by_name.values()]
@@ -360,15 +338,13 @@ def survey(work: Work, snapshot: Branches, covered: Covered, elsewhere: Collecti
         _track_stacked_branches(work, snapshot, ref, covered)
     work.pushes = {name: push for name, push in work.pushes.items() if snapshot.unmerged_push(push, covered)}
     for ref, change in work.changes.items():
-        # Without `drops_deleted`, a deleted branch keeps its entry in `Work.changes`, so no other branch is needed.
-        if snapshot.tip(ref) or work.drops_deleted:
+        # A deleted branch keeps its entry in `Work.changes`, so no other branch is needed.
+        if snapshot.tip(ref):
             _track_moved_commit(work, snapshot, ref, change.tip)
     _update_changes(work, snapshot, covered)
     _forget_needless_changes(work, snapshot, covered, elsewhere)
 
     by_ref = {ref: snapshot.unmerged(ref, change, covered) for ref, change in work.changes.items()}
-    if work.drops_deleted:
-        _forget_deleted_branches(work, snapshot, by_ref)
     return Survey(
         changed={*change.files for change in work.changes.values()},
         unmerged={*_unmerged_files(change, by_ref[ref]) for ref, change in work.changes.items()},
@@ -534,14 +510,6 @@ def _goes_on_in(other: str, ref: str, work: Work, snapshot: Branches) -> bool:
         # The branch may have been renamed, or a detached HEAD given a name.
         return tip in earlier_tips.of_ref(snapshot.common_dir, other)
     return False
-
-
-def _forget_deleted_branches(work: Work, snapshot: Branches, by_ref: dict[str, Unmerged | None]) -> None:
-    """Remove the deleted branches with unmerged files from ``work`` and ``by_ref``."""
-    for ref, unmerged in list(by_ref.items()):
-        is_deleted = not snapshot.tip(ref)
-        if is_deleted and _unmerged_files(work.changes[ref], unmerged):
-            del work.changes[ref], by_ref[ref]
 
 
 # ---- work that is on no branch ----

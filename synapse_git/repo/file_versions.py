@@ -14,9 +14,10 @@ class FileVersion(NamedTuple):
     oid: str = ""
 
 
-def changed(repository: git.Repository, old: str, new: str) -> list[FileVersion]:
+def changed(repository: git.Repository, old: str, new: str, *pathspecs: str) -> list[FileVersion]:
     """List the files that differ, as ``new`` has them. A rename counts as two files. Raises: CheckoutError."""
-    printed = git.start(repository, "diff-tree", *commit_logs.RAW_DIFF, "--no-renames", old, new, "--").result()
+    command = ["diff-tree", *commit_logs.RAW_DIFF, "--no-renames", old, new, "--", *pathspecs]
+    printed = git.start(repository, *command).result()
     files = []
     for facts, path in batched(git.fields(printed), 2, strict=True):
         _, mode, _, oid, letter = facts.split()

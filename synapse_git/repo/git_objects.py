@@ -15,13 +15,14 @@ from contextlib import suppress
 from itertools import islice
 from typing import NamedTuple
 
-from synapse_git.base import repo_paths
+from synapse_git.base import digests, repo_paths
 from synapse_git.base.bounded import put_newest, trim
 from synapse_git.repo import git
 lazy from synapse_git.repo import partial_clones
 
 GITLINK = 0o160000
 
+_SHA1_DIGITS = 40
 _MAX_CACHED_TREES = 1024
 _MAX_CACHED_BLOBS = 4
 _MAX_CACHED_BLOB_BYTES = 128 << 10
@@ -203,6 +204,20 @@ class GitObjects:
 
     def _exit_error(self) -> git.GitFailed:
         return git.GitFailed(f"git cat-file failed in {self.common_dir}. To see why: git fsck")
+
+
+def object_id(kind: str, content: bytes, *, like: str) -> str:
+    """Return the id that Git gives an object, in a repository whose ids are as long as ``like``.
+
+    >>> object_id("tree", b"", like=40 * "0")
+    '4b825dc642cb6eb9a060e54bf8d69288fbee4904'
+    """
+    return digests.of(algorithm_of(like), f"{kind} {len(content)}\0".encode() + content).hex()
+
+
+def algorithm_of(some_id: str) -> str:
+    """Return the hash algorithm of the repository that has an object with this id."""
+    return "sha1" if len(some_id) == _SHA1_DIGITS else "sha256"
 
 
 def _parse_tree(raw: bytes, id_bytes: int) -> Iterator[tuple[str, TreeEntry]]:

@@ -40,8 +40,12 @@ def pointer_to(content: bytes) -> bytes:
     """Return the pointer that Git LFS would make for ``content``. Pointers and empty files are returned unchanged."""
     if not content or is_pointer(content):
         return content
-    digest = digests.of("sha256", content).hex().encode()
-    return POINTER_START + b"oid sha256:%s\nsize %d\n" % (digest, len(content))
+    return pointer(digests.of("sha256", content).hex(), len(content))
+
+
+def pointer(sha256: str, size: int) -> bytes:
+    """Return the pointer to content with this digest and size."""
+    return POINTER_START + f"oid sha256:{sha256}\nsize {size}\n".encode()
 
 
 def content(common_dir: str, pointer: bytes, most: int) -> bytes | None:

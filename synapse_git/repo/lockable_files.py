@@ -4,62 +4,115 @@ Paths are relative to their checkout, as Git prints them. Functions may raise `C
 """
 
 import os
-import posixpath
 from collections.abc import Collection, Iterable
 from functools import lru_cache
+lazy import tempfile
 
-from synapse_git.base import files, os_paths, repo_paths
-from synapse_git.repo import git, git_config, refs, settings
+from synapse_git.base import files, layout, os_paths, repo_paths
+from synapse_git.repo import file_versions, git, git_config, git_objects, mainlines, refs
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.file_versions import FileVersion
+
+type AttributesFiles = tuple[FileVersion, ...]
 
 _ATTRIBUTES_FILE = ".gitattributes"
+_ALL_ATTRIBUTES = f":(top,glob)**/{_ATTRIBUTES_FILE}"
+_PLAIN_INDEX = ("-c", "core.splitIndex=false", "-c", "index.sparse=false", "-c", "core.sparseCheckout=false")
 _MAX_ATTRIBUTES_BYTES = 1 << 20
 _MAX_CACHED = 1024
 # In the index, this many bytes before the end of a name are enough to tell one entry from another.
 _ENTRY_TAIL_BYTES = 32
 
 
-def among(here: Checkout, paths: Collection[str]) -> list[str]:
-    """Return the lockable ``paths``. None is lockable while ``synapse.guard.lockable`` is false."""
-    if not paths or not settings.LOCKABLE.is_on(here.settings):
-        return []
-    parents = {posixpath.dirname(path) for path in paths}
-    folders = {*repo_paths.upwards(parent) for parent in parents}
-    attributes_files = [posixpath.join(folder, _ATTRIBUTES_FILE) for folder in folders]
-    if not _mentions_lockable(here.root, here.git_dir, attributes_files):
-        return []
+def among(here: Checkout, paths: Collection[str]) -> set[str]:
+    """Return the ``paths`` that Git calls lockable in a checkout."""
+    return _with_attribute(git.offline(here.root), paths)
+
+
+def as_of(here: Checkout, attributes: AttributesFiles, paths: Collection[str]) -> set[str]:
+    """Return the ``paths`` that would be lockable if the checkout had only these attributes files."""
+    if not paths:
+        return set()
+    with tempfile.TemporaryDirectory(prefix="synapse-git-") as scratch:
+        env, options = git.offline(here.root)
+        # Git before 2.40 reads attributes only from a checkout or an index, so make an index that has nothing else.
+        repository = git.Access({**env, "GIT_INDEX_FILE": f"{scratch}/index"}, (*options, *_PLAIN_INDEX))
+        entries = [f"{file.mode} {file.oid}\t{file.path}" for file in attributes]
+        _run_on_lines(repository, ["update-index", "-z", "--index-info"], entries)
+        return _with_attribute(repository, paths, "--cached")
+
+
+@lru_cache(_MAX_CACHED)
+def attributes_files(common_dir: str, commit: str) -> AttributesFiles:
+    """List the attributes files of a commit."""
+    repository = git.offline(common_dir)
+    empty_tree = git_objects.object_id("tree", b"", like=commit)
+    return tuple(file_versions.changed(repository, empty_tree, commit, _ALL_ATTRIBUTES))
+
+
+def _with_attribute(repository: git.Access, paths: Collection[str], *options: str) -> set[str]:
     # Git prints three fields for each file: its path, the attribute and the value.
-    fields = _run_on_paths(here, ["check-attr", "lockable"], paths)
-    return [path for path, value in zip(fields[::3], fields[2::3], strict=True) if value == "set"]
+    fields = _run_on_lines(repository, ["check-attr", "-z", "--stdin", *options, "lockable"], paths) if paths else []
+    return {path for path, value in zip(fields[::3], fields[2::3], strict=True) if value in ("set", "true")}
 
 
 def not_ignored(here: Checkout, paths: Collection[str]) -> list[str]:
     """Return the ``paths`` that are tracked, or that `git add` would accept."""
     # A leading `./` keeps Git from reading a name that begins with a colon as a pathspec with options.
-    ignored = set(_run_on_paths(here, ["check-ignore"], [f"./{path}" for path in paths])) if paths else set()
+    command, asked = ["check-ignore", "-z", "--stdin"], [f"./{path}" for path in paths]
+    ignored = set(_run_on_lines(git.offline(here.root), command, asked) if paths else ())
     return [path for path in paths if f"./{path}" not in ignored]
 
 
 def is_used(root: str, git_dir: str) -> bool:
     """Return true if an attributes file of the checkout or of its submodules names ``lockable``."""
-    index_fingerprint = _index_fingerprint(git_dir, files.stamp(f"{git_dir}/index"))
-    submodules_stamp = files.stamp(f"{git_dir}/modules")
-    tracked = []
+    return bool(roots_using(root, git_dir))
+
+
+def roots_using(root: str, git_dir: str) -> set[str]:
+    """Return ``root`` if the checkout's attributes name ``lockable``, and the root of each submodule whose do."""
+    key = _index_fingerprint(git_dir, files.stamp(f"{git_dir}/index")), files.stamp(f"{git_dir}/modules")
     # The fingerprint is empty if the index has no attributes file. The stamp is empty if there are no submodules.
-    if index_fingerprint or submodules_stamp:
-        tracked = _tracked_attributes_files(root, (index_fingerprint, submodules_stamp))
-    return _mentions_lockable(root, git_dir, [_ATTRIBUTES_FILE, *tracked])
+    tracked = [os_paths.full(root, path) for path in _tracked_attributes_files(root, key)] if any(key) else []
+    roots = {layout.root_around(os.path.dirname(path)) for path in tracked if _names_lockable(path)}
+    if any(map(_names_lockable, [f"{root}/{_ATTRIBUTES_FILE}", *untracked_attributes_files(root, git_dir)])):
+        return roots | {root}
+    # In a sparse checkout, Git reads the attributes files that are not on the disk from the index.
+    is_sparse = not all(map(os.path.lexists, tracked))
+    return roots | {root} if is_sparse and _is_named_in(root, "--cached", files.stamp(f"{git_dir}/index")) else roots
 
 
-def _mentions_lockable(root: str, git_dir: str, in_checkout: Iterable[str]) -> bool:
-    """Return true if "lockable" occurs in the files ``in_checkout``, or in the clone's or the user's attributes."""
+def is_used_on_remote(common_dir: str) -> bool:
+    """Return true if the remote's main branch names ``lockable``. Git runs only once after each fetch."""
+    folders = [folder for folder, _, _ in os.walk(f"{common_dir}/refs/remotes")]
+    paths = [*folders, f"{common_dir}/packed-refs", f"{common_dir}/reftable/tables.list"]
+    return _is_used_on_remote(common_dir, tuple(map(files.stamp, paths)))
+
+
+@lru_cache(_MAX_CACHED)
+def _is_used_on_remote(common_dir: str, _cache_key: object) -> bool:
+    main = mainlines.read(common_dir).main
+    return bool(main and main.remote and _is_named_in(common_dir, main.remote.commit, None))
+
+
+@lru_cache(_MAX_CACHED)
+def _is_named_in(directory: str, source: str, _cache_key: object) -> bool:
+    """Return true if an attributes file names ``lockable`` in ``source``, which is a commit or ``--cached``."""
+    # Git fails if a partial clone has never needed one of the files. It cannot apply that file's attributes either.
+    _, names, _ = git.start(git.offline(directory), "grep", "-l", "lockable", source, "--", _ALL_ATTRIBUTES).finish()
+    return bool(names)
+
+
+def untracked_attributes_files(root: str, git_dir: str) -> list[str]:
+    """Return the paths of the user's attributes file, and of the clone's."""
     config_home = os.environ.get("XDG_CONFIG_HOME") or "~/.config"
     configured = git_config.cached(git_dir).last("core.attributesfile")
     of_user = os.path.expanduser(configured.value if configured else f"{config_home}/git/attributes")
-    of_clone = f"{refs.common_dir(git_dir)}/info/attributes"
-    paths = [os.path.realpath(os.path.join(root, of_user)), of_clone]
-    paths += [os_paths.full(root, path) for path in in_checkout]
-    return any(b"lockable" in files.read_or_empty(path, _MAX_ATTRIBUTES_BYTES) for path in paths)
+    return [os.path.realpath(os.path.join(root, of_user)), f"{refs.common_dir(git_dir)}/info/attributes"]
+
+
+def _names_lockable(path: str) -> bool:
+    return b"lockable" in files.read_or_empty(path, _MAX_ATTRIBUTES_BYTES)
 
 
 @lru_cache(_MAX_CACHED)
@@ -81,10 +134,8 @@ def _tracked_attributes_files(root: str, _cache_key: object) -> list[str]:
     return git.fields(listing.result())
 
 
-def _run_on_paths(here: Checkout, command: list[str], paths: Iterable[str]) -> list[str]:
-    """Give ``paths`` to a Git command on its input, and return the fields that it prints."""
-    repository = git.offline(here.root)
-    arguments = [*repository.options, *command, "-z", "--stdin"]
-    stdin = b"".join(repo_paths.to_bytes(path) + b"\0" for path in paths)
+def _run_on_lines(repository: git.Access, command: list[str], lines: Iterable[str]) -> list[str]:
+    """Give ``lines`` to a Git command on its input, each ending in a NUL. Return the fields that it prints."""
+    stdin = b"".join(repo_paths.to_bytes(line) + b"\0" for line in lines)
     # `check-ignore` exits with 1 if no path is ignored.
-    return git.fields(git.run_with_input(arguments, repository.env, stdin, ok=(0, 1)))
+    return git.fields(git.run_with_input([*repository.options, *command], repository.env, stdin, ok=(0, 1)))

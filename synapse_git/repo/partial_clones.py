@@ -38,16 +38,21 @@ class _SuppressUnlessTimeout(suppress):
 
 
 def missing_trees(common_dir: str, commits: Collection[str]) -> list[str]:
-    return _missing(common_dir, commits, "--filter=blob:none")
+    return _missing(git.offline(common_dir), commits, "--filter=blob:none")
 
 
 def missing_files(common_dir: str, commits: Collection[str], paths: Collection[str]) -> list[str]:
     """Return the ids of the blobs that ``commits`` have at ``paths``, and that this clone lacks."""
-    return _missing(common_dir, commits, "--sparse", "--", *uncommitted.specs(paths)) if paths else []
+    return _missing(git.offline(common_dir), commits, "--sparse", "--", *uncommitted.specs(paths)) if paths else []
 
 
-def _missing(common_dir: str, commits: Collection[str], *arguments: str) -> list[str]:
+def missing_below(repository: git.Access, tree: str) -> list[str]:
+    """Return the ids of the objects in ``tree`` that this clone lacks."""
+    return _missing(repository, [tree])
+
+
+def _missing(repository: git.Access, commits: Collection[str], *arguments: str) -> list[str]:
     listing = ("rev-list", "--objects", "--missing=print", "--quiet", "--no-walk", "--stdin")
     stdin = "".join(f"{commit}\n" for commit in commits).encode()
-    printed = git.run_with_input(["-C", common_dir, *listing, *arguments], git.scrubbed(os.environ), stdin)
+    printed = git.run_with_input([*repository.options, *listing, *arguments], repository.env, stdin)
     return [line[1:].split()[0].decode("ascii") for line in printed.splitlines() if line.startswith(b"?")]

@@ -16,6 +16,9 @@ CREATED = "branch: Created from "
 SPLIT = "split: for the changes of "
 """The message prefix of a branch's first entry, if our command `split` has created the branch."""
 
+# Git reads the clock once for a new commit, and once more for its reflog entry.
+_CREATION_S = 2
+
 
 class RefMove(NamedTuple):
     """One entry of a reflog: the commit that the ref moved to, its tree, and Git's message.
@@ -42,6 +45,45 @@ class RefMove(NamedTuple):
         if self.rebased_onto or ": Merge made by " in self.message:
             return True
         return self.message.startswith((*COMMITTING, "land: Merge")) and self.message != "cherry-pick: fast-forward"
+
+
+class CreatedCommit(NamedTuple):
+    """A commit that was created in this clone ``at`` a Unix time. It ``follows`` its parents, and what it amends."""
+
+    id: str
+    at: int
+    follows: tuple[str, ...]
+
+
+class LocalLog(NamedTuple):
+    """All ``commits`` of a clone's local reflogs, and those of them that were ``created`` here, oldest first."""
+
+    commits: set[str]
+    created: list[CreatedCommit]
+
+
+def local(common_dir: str, heads: Collection[str], since: int) -> LocalLog:
+    """Read the reflogs of the local branches and of ``heads``, from a Unix time on. Raises: CheckoutError.
+
+    A commit counts as created here if an entry has its committer and its time. The entry's message proves nothing,
+    since a client that uses a Git library can write any.
+    """
+    form = "%x00".join(["%H", "%P", "%ct", "%ce", "%gD", "%ge"])
+    options = ("--walk-reflogs", "--ignore-missing", "--date=unix", f"--since=@{since} +0000", f"--format={form}")
+    rows = git.lines(git.output(common_dir, *git.LOG, *options, "--glob=refs/heads/*", *heads, "--"))
+    commits, created = set[str](), dict[str, CreatedCommit]()
+    # For each ref: the commit of its previous entry, and that commit's parents.
+    previous: dict[str, tuple[str, str]] = {}
+    for row in reversed(rows):
+        commit, parents, committed_at, committer, selector, writer = row.split("\0")
+        ref, _, written_at = selector.removesuffix("}").rpartition("@{")
+        before, its_parents = previous.get(ref, (commit, ""))
+        previous[ref] = commit, parents
+        commits.add(commit)
+        if parents and committer == writer and abs(int(written_at) - int(committed_at or 0)) <= _CREATION_S:
+            amended = [before] if its_parents == parents and before != commit else []
+            created.setdefault(commit, CreatedCommit(commit, int(committed_at), (*parents.split(), *amended)))
+    return LocalLog(commits, sorted(created.values(), key=lambda commit: commit.at))
 
 
 def read(common_dir: str, refs: Collection[str]) -> defaultdict[str, list[RefMove]]:

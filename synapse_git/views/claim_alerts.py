@@ -7,45 +7,16 @@ save. The hub writes the alerts to a file in its state directory, and every view
 import os
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from enum import StrEnum
 
 import msgspec
 
 from synapse_git.base import hub_process, path_lists
 from synapse_git.base.versioned_files import Format
+from synapse_git.protocol.alerts import Alert
 from synapse_git.protocol.items import Item, Kind
 from synapse_git.views import marks
 
 FORMAT = Format(version=1, max_bytes=64 << 20)
-
-
-class AlertCause(StrEnum):
-    """Why a change is at risk: a colleague holds the file, a newer version is merged, or the user's claim is gone."""
-
-    HELD = "held"
-    OUTDATED = "outdated"
-    LOST = "lost"
-
-
-class Alert(msgspec.Struct, frozen=True):
-    """A warning about one changed file.
-
-    Attributes:
-        repository, root: the common git dir and the checkout, with symlinks resolved. ``path`` is relative to ``root``.
-        problem: completes the sentence "changed here, but …".
-        advice: what the user should do. If there is a command to run, it comes last.
-        at: when the alert arose, in Unix seconds.
-        was_shown_at_commit: a commit has printed it already.
-    """
-
-    cause: AlertCause
-    repository: str
-    root: str
-    path: str
-    problem: str
-    advice: str
-    at: float
-    was_shown_at_commit: bool = False
 
 
 class StoredAlerts(msgspec.Struct):

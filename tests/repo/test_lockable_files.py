@@ -12,7 +12,7 @@ def test_a_folders_attributes_count_once_they_are_tracked(box, version):
     here = checkout.find(str(root), box.env)
     assert not lockable_files.is_used(here.root, here.git_dir)
     box.write("art/.gitattributes", "*.png lockable\nfree.png -lockable\n", cwd=root)
-    assert lockable_files.among(here, ["art/sea/a.png", "art/free.png", "b.png"]) == ["art/sea/a.png"]
+    assert lockable_files.among(here, ["art/sea/a.png", "art/free.png", "b.png"]) == {"art/sea/a.png"}
     box.done("git", "add", "art", cwd=root)
     assert lockable_files.is_used(here.root, here.git_dir)
 
@@ -27,4 +27,3 @@ def test_without_the_attribute_a_further_commit_starts_no_git(box, monkeypatch):
     box.done("sh", "-c", "git add art && git commit -qm art", cwd=root)
     monkeypatch.setattr(git, "GitProcess", None)
     assert not lockable_files.is_used(here.root, here.git_dir)
-    assert not lockable_files.among(here, ["art/a.png"])

@@ -9,6 +9,7 @@ from tests.support.box import Box
 _FIRST_PAUSE_S = 0.001
 _USUAL_PAUSE_S = 0.05
 _SETTLE_S = 60.0
+_MAX_ROUNDS = 10
 
 
 def until[T](condition: Callable[[], T], timeout_s: float = 30.0) -> T:
@@ -30,12 +31,17 @@ def until[T](condition: Callable[[], T], timeout_s: float = 30.0) -> T:
 def settle(*boxes: Box) -> None:
     """Wait until the hub of each box, in this order, has acted on all that has happened so far.
 
-    A hub reads its team's feed to the end, records and judges the changed files, runs one round of its upkeep, and
-    finishes the jobs that these start. To follow a change through a team, name the hubs along its way:
-    ``settle(member, owner, other_member)``. A hub that is not running is started.
+    A hub reads its team's feed to the end, records and judges the changed files, runs its upkeep, and
+    finishes the jobs that these start, until nothing changes. In a team, what one hub does gives the others work. So
+    several hubs take turns until none of their journals grows. A hub that is not running is started.
     """
-    for box in boxes:
-        hub_client.command(box.env, "/v2/settle", {}, patience_s=_SETTLE_S)
+    before = None
+    for _ in range(_MAX_ROUNDS):
+        answers = [hub_client.command(box.env, "/v2/settle", {}, patience_s=_SETTLE_S) for box in boxes]
+        after = [answer.document["seq"] for answer in answers]
+        if len(set(boxes)) == 1 or after == before:
+            return
+        before = after
 
 
 def until_files_are_newer(box: Box) -> None:

@@ -20,6 +20,8 @@ from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
 _POLL_S = 0.005
+# Clients may keep changing things, so `settle` does not go on for ever.
+_MAX_ROUNDS = 10
 
 
 class BackgroundWork:
@@ -43,13 +45,26 @@ class BackgroundWork:
             await asyncio.to_thread(self._housekeeping)
 
     async def settle(self) -> None:
-        """Return once the hub has acted on all that happened before this call. There is no time limit.
+        """Return once the hub has acted on all that happened before this call, and on what that has caused.
 
-        This covers the feeds of the peers that answer, the watched checkouts, one round of upkeep, and the jobs that
-        they start. It does not cover the prediction of conflicts, nor work that becomes due only at a later time.
+        This covers the feeds of the peers that answer, the watched checkouts, the upkeep, and the jobs that they start.
+        It does not cover the prediction of conflicts, nor work that becomes due only at a later time.
         """
         for peer in [*self._services.team.peers]:
             await self._catch_up_with(peer)
+        for _ in range(_MAX_ROUNDS):
+            before = self._progress()
+            await self._settle_once()
+            if self._progress() == before:
+                return
+
+    def _progress(self) -> object:
+        """Return a value that changes with this hub's journal, its peers' feeds, and the checkouts to watch."""
+        services = self._services
+        feeds = {owner: claims.seq for owner, claims in services.leases.by_owner().items()}
+        return services.hub.state.seq, feeds, {*worktrees for worktrees in services.checkouts.always_watched.values()}
+
+    async def _settle_once(self) -> None:
         # A worktree may have come into use just now. Its changes are recorded only once it is watched.
         watch_used_worktrees(self._services, self._histories, self._conflicts)
         await self._finish_jobs()
@@ -61,6 +76,8 @@ class BackgroundWork:
         # lock held until that thread ends.
         await asyncio.shield(self.run_upkeep())
         await self._finish_jobs()
+        for peer in [*self._services.team.peers]:
+            await self._catch_up_with(peer)
 
     async def _catch_up_with(self, peer: str) -> None:
         """Wait until this hub has handled the feed of ``peer`` up to the peer's latest event, if the peer answers."""

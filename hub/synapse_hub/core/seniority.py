@@ -72,7 +72,7 @@ def carried_over(epochs: Epochs, claim: Claim) -> tuple[tuple[WirePath, int], ..
 
     ``epochs`` has the paths that were held before. Only an explicit claim keeps this record.
     """
-    if claim.kind is not ClaimKind.EXPLICIT or not epochs:
+    if not claim.kind.is_lasting or not epochs:
         return ()
     # `common` returns the overlap of both lists: the paths of each that lie at or beneath a path of the other.
     kept = {path: int(held_since(epochs, path)) for path in common(epochs, folded(claim.scope()))}

@@ -98,9 +98,10 @@ class State(msgspec.Struct, frozen=True):
             if (claim := self.live(key, now)) and not claim.revoked:
                 yield claim
 
-    def count_claims(self, principal: str, now: float) -> int:
-        """Count the live claims that count against the quota of ``principal``."""
-        return sum(self.claims[key].live(now) for key in self.by_principal.get(principal, Map()))
+    def count_claims(self, principal: str, now: float, *, lockable: bool = False) -> int:
+        """Count the live claims that count against a quota of ``principal``. Lockable claims have their own."""
+        claims = (self.claims[key] for key in self.by_principal.get(principal, Map()))
+        return sum(claim.live(now) and claim.is_lockable == lockable for claim in claims)
 
     def quiet_s(self, claim: Claim, now: float) -> float:
         """Return a lower bound on the holder's idle time in seconds; 0 if that is under `QUIET_HOLDER_SECONDS`."""

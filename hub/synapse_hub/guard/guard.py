@@ -8,6 +8,7 @@ import math
 from dataclasses import dataclass
 
 from synapse_git.repo.checkout import Checkout
+from synapse_hub.event_loop import EventLoop
 from synapse_hub.guard.claims.checks import ClaimChecks
 from synapse_hub.guard.claims.presence import Presence
 from synapse_hub.guard.line_authors.authorship import Authorship
@@ -16,7 +17,6 @@ from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.sessions.registry import Sessions
-from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.service.services import Services
 
 

@@ -6,7 +6,6 @@ So she gets a message from the hub.
 
 from collections.abc import Iterator
 
-from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.constants import HUB_AGENT, MAX_MESSAGE_BYTES
 from synapse_hub.core import notices
 from synapse_hub.core.claim import Claim, peer_of
@@ -29,7 +28,7 @@ def for_lost_claims(replaced: State, restored: State) -> Iterator[MessageSent]:
     """
     now = restored.last_at
     for key, claim in sorted(replaced.claims.items()):
-        if claim.kind is not ClaimKind.EXPLICIT or not claim.live(now) or peer_of(claim.principal):
+        if not claim.kind.is_lasting or not claim.live(now) or peer_of(claim.principal):
             continue
         if _is_kept(claim, restored.claims.get(key)):
             continue

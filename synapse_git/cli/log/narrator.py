@@ -1,6 +1,6 @@
 """Turn the journal's events into log lines, leaving out or combining those that would be noise.
 
-A refusal that repeats gets one line with a count. An "unnamed" claim is one of any kind but `ClaimKind.EXPLICIT`, such
+A refusal that repeats gets one line with a count. An "unnamed" claim is one that does not last (`ClaimKind`), such
 as the claim that an edit takes automatically, or the lock of a running command. Its task id means nothing to the user,
 so the log shows the claim's files instead. Start at `Narrator.tell`.
 """
@@ -96,7 +96,7 @@ class Narrator:
             self._claims[claim["namespace"], claim["task_id"]] = _Claim(claim)
             return None
         is_tracked = (claim.get("namespace"), claim.get("task_id")) in self._claims
-        is_unnamed = is_tracked or ClaimKind.of(str(claim.get("task_id"))) is not ClaimKind.EXPLICIT
+        is_unnamed = is_tracked or not ClaimKind.of(str(claim.get("task_id"))).is_lasting
         if is_unnamed and event["kind"] == "claim_granted":
             return self._granted(event["at"], claim)
         if is_unnamed and event["kind"] in ("claim_released", "claim_revoked", "lease_expired"):

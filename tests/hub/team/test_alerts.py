@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from tests.hub.team.desktop import two_people
+from tests.simulated_agent.agent import SimulatedAgent
 from tests.support.waiting import settle, until
 
 pytestmark = pytest.mark.skipif(sys.platform == "darwin", reason="macOS shows notifications with osascript")
@@ -28,7 +29,7 @@ def test_saving_a_colleagues_file_alerts_once_until_it_is_free(people):
     assert bob.notifications() == []
 
     bob.write("src/a.py", "first\n")
-    (shown,) = until(bob.notifications)
+    (shown,) = bob.notifications()
     assert shown.startswith("changed here, but claimed by ana/") and shown.endswith(": src/a.py")
     assert f"warning: {shown}" in bob.sh("git commit -qm guide docs/guide.md")
 
@@ -38,7 +39,7 @@ def test_saving_a_colleagues_file_alerts_once_until_it_is_free(people):
     assert "warning" not in bob.sh("echo more >>docs/guide.md; git commit -qm guide docs/guide.md")
 
     ana.sh("synapse-git release -t redraw")
-    until(lambda: not bob.alerts())
+    assert not bob.alerts()
 
 
 def test_a_later_claim_alerts_too_and_a_discard_or_seen_ends_that(people):
@@ -46,9 +47,9 @@ def test_a_later_claim_alerts_too_and_a_discard_or_seen_ends_that(people):
     bob.sh("git config synapse.notify false; echo mine >>src/a.py; echo mine >>src/b.py")
     ana.sh("synapse-git claim src -t redraw")
     settle(ana, bob)
-    until(bob.alerts)
+    assert bob.alerts()
     bob.sh("git restore src/a.py")
-    until(lambda: [item["text"].rpartition(": ")[2] for item in bob.alerts()] == ["src/b.py"])
+    assert [item["text"].rpartition(": ")[2] for item in bob.alerts()] == ["src/b.py"]
     assert "1 claim warning" in bob.sh("synapse-git seen")
     assert bob.alerts() == bob.notifications() == []
 
@@ -81,19 +82,20 @@ def test_a_claim_that_is_taken_away_alerts_for_the_files_with_work(people, is_hu
     ana, bob = people
     bob.sh("git switch -qc work; synapse-git claim src docs -t redraw --until-merged")
     bob.sh("echo mine >>src/a.py; git commit -qam mine; echo mine >>src/b.py; git switch -q main")
-    settle(bob, bob, ana)
+    settle(bob, ana)
     if is_hub_off:
         bob.stop_hub()
     ana.sh(f"{FORCE} -t redraw")
 
-    (item,) = until(bob.alerts)
+    (item,) = bob.alerts()
     assert item["text"] == "changed here, but no longer claimed: src/a.py, src/b.py"
     assert bob.notifications() == [item["text"]]
     assert "trailer is due" in bob.sh("git commit -qam mine")
 
     again = item["advice"].partition("claim it again: ")[2]
-    until(lambda: bob.run("sh", "-c", again).code == 0)
-    until(lambda: not bob.alerts())
+    settle(bob, ana)
+    bob.sh(again)
+    assert not bob.alerts()
 
 
 def test_the_alert_about_a_lost_claim_ends_with_the_merge_of_her_work(people):
@@ -101,13 +103,13 @@ def test_the_alert_about_a_lost_claim_ends_with_the_merge_of_her_work(people):
     bob.sh("git switch -qc work; synapse-git claim src -t redraw; echo mine >>src/a.py")
     settle(bob, ana)
     ana.sh(f"{FORCE} -t redraw")
-    until(bob.alerts)
+    assert bob.alerts()
     bob.sh("git commit -qam mine; git push -qu origin HEAD; git switch -q main")
     assert bob.alerts()
 
     ana.sh("git fetch -q; git merge -q --squash origin/work; git commit -qm squashed; git push -q")
     bob.sh("git fetch -q")
-    until(lambda: not bob.alerts())
+    assert not bob.alerts()
 
 
 def test_her_own_release_and_a_lost_claim_without_work_are_no_alerts(people):
@@ -129,7 +131,7 @@ def test_of_lockable_files_only_one_that_is_forced_away_alerts(box, tmp_path):
         bob.sh("git push -qu origin HEAD")
         settle(bob, ana)
         ana.sh(f"{FORCE} src/c.py")
-        (item,) = until(bob.alerts)
+        (item,) = bob.alerts()
         assert item["text"] == "changed here, but no longer claimed: src/c.py"
 
         settle(bob, ana)
@@ -138,9 +140,36 @@ def test_of_lockable_files_only_one_that_is_forced_away_alerts(box, tmp_path):
             script = f"cd first; git fetch -q; git checkout origin/work -- {path}; git commit -qm part; git push -q"
             box.done("sh", "-ec", script)
             ana.sh("git fetch -q")
-            until(lambda path=path: settle(ana) or ana.synapse("check", path).code == 0)
+            settle(ana)
+            assert ana.synapse("check", path).code == 0
         settle(bob)
         assert [alert["text"] for alert in bob.alerts()] == [item["text"]]
 
         again = item["advice"].partition("claim it again: ")[2]
-        until(lambda: bob.run("sh", "-c", again).code == 0)
+        settle(bob, ana)
+        bob.sh(again)
+        assert not bob.alerts()
+
+
+def test_of_two_commits_from_an_outage_one_holds_the_file_and_the_other_alerts(box, tmp_path):
+    with two_people(box, tmp_path, lockable="*.py") as (ana, bob):
+        ana.stop_hub()
+        bob.sh("git switch -qc work; echo his >>src/a.py; git commit -qam his; git switch -q main")
+        bob.stop_hub()
+        ana.sh("git switch -qc work; echo hers >>src/a.py; git commit -qam hers")
+        (shown,) = bob.notifications()
+        assert "claimed by ana/" in shown and "src/a.py" in shown
+        assert not ana.alerts()
+
+
+def test_a_change_on_a_second_branch_alerts_until_it_is_undone(box, tmp_path):
+    with two_people(box, tmp_path, lockable="*.py") as (_, bob):
+        bob.sh("git switch -qc first; echo one >>src/a.py; git commit -qam one; git switch -qc second main")
+        agent = SimulatedAgent.started(bob)
+        assert "unmerged work on the branch first" in agent.append("src/a.py", check=False).refusal
+        assert agent.append("src/a.py").ok
+        (item,) = bob.alerts()
+        assert item["text"] == "changed here, but this lacks your unmerged work on the branch first: src/a.py"
+        agent.exit()
+        bob.sh(f"synapse-git undo {agent.name}")
+        assert not bob.alerts()

@@ -43,9 +43,19 @@ def claimed(host):
     return {*claim["paths"] for claim in lockable_claims(host)}
 
 
+def task_of(host, path):
+    (task,) = [claim["task_id"] for claim in lockable_claims(host) if path in claim["paths"]]
+    return task
+
+
+def holder_of(host, path):
+    (holder,) = [claim["owner"] for claim in lockable_claims(host) if path in claim["paths"]]
+    return holder
+
+
 def settled(owner, member):
     """Return the claimed lockable files, once both hubs have acted on all that has happened."""
-    settle(member, member, owner)
+    settle(member, owner)
     return claimed(owner)
 
 
@@ -81,8 +91,7 @@ def team(running):
         git push -q origin :draw || true; git fetch -q --prune
         """
         sh(host, script, env={"SYNAPSE_OVERRIDE": "the test is over"})
-    until(lambda: not claimed(owner))
-    settle(owner, member)
+    assert not settled(owner, member)
 
 
 def test_a_save_claims_only_lockable_files_that_are_not_ignored(team):
@@ -96,25 +105,27 @@ def test_a_save_claims_only_lockable_files_that_are_not_ignored(team):
 def test_each_discarded_file_leaves_by_itself(team):
     owner, member = team
     sh(member, "echo more | tee -a boat.png dock.png")
-    until(lambda: claimed(owner) == {"boat.png", "dock.png"})
+    assert settled(owner, member) == {"boat.png", "dock.png"}
     member.done("git", "restore", "boat.png")
-    until(lambda: claimed(owner) == {"dock.png"})
+    assert settled(owner, member) == {"dock.png"}
 
 
-def test_a_file_leaves_when_the_folder_of_its_worktree_is_deleted(team):
+def test_a_missing_worktree_keeps_its_files_until_git_prunes_it(team):
     owner, member = team
-    sh(member, "git worktree add -qb scratch ../scratch; cd ../scratch; echo more >>boat.png; synapse-git status")
-    until(lambda: claimed(owner))
-    settle(member)
+    sh(member, "git worktree add -qb scratch ../scratch; cd ../scratch; echo more >>boat.png")
+    assert settled(owner, member) == {"boat.png"}
     shutil.rmtree(member.repo.parent / "scratch")
-    until(lambda: not claimed(owner))
+    member.write("dock.png")
+    assert settled(owner, member) == {"boat.png", "dock.png"}
+    assert "scratch cannot be read" in member.done("synapse-git", "status", task_of(owner, "boat.png"))
     member.done("git", "worktree", "prune")
+    assert settled(owner, member) == {"dock.png"}
 
 
 def test_a_stash_keeps_the_claim_and_refuses_nobody_here(team):
     owner, member = team
     member.write("boat.png")
-    until(lambda: claimed(owner))
+    assert settled(owner, member)
     member.done("git", "stash", "-q")
     assert settled(owner, member) == {"boat.png"}
     member.done("git", "switch", "-q", "main")
@@ -128,7 +139,7 @@ def test_a_stash_keeps_the_claim_and_refuses_nobody_here(team):
 def test_an_autostash_keeps_the_claim_while_a_rebase_is_stopped(team):
     owner, member = team
     sh(member, "echo more >>src/a.py; git commit -qam source; echo more >>boat.png")
-    until(lambda: claimed(owner))
+    assert settled(owner, member)
     member.git("rebase", "--autostash", "--exec", "false", "main")
     assert settled(owner, member) == {"boat.png"}
     member.done("git", "rebase", "--continue")
@@ -179,25 +190,26 @@ def test_a_colleague_frees_only_the_merged_files_without_further_work(team):
     owner, member = team
     sh(member, "echo more | tee -a boat.png dock.png Gull.png; git commit -qam three; git push -qu origin HEAD")
     sh(member, "echo again | tee -a dock.png Gull.png; git commit -qm unpushed dock.png")
-    settle(member, member)
+    settle(member)
     member.stop_hub()
     on_the_forge(owner, "git merge -q --squash origin/draw; git commit -qm squashed")
     owner.done("git", "pull", "-q")
-    until(lambda: claimed(owner) == {"dock.png", "Gull.png"})
+    settle(owner)
+    assert claimed(owner) == {"dock.png", "Gull.png"}
     allowed(owner.commit("boat.png", "ana"))
     # The owner's own claim follows once the member has heard that its claim has ended.
-    settle(member)
-    until(lambda: "boat.png" in claimed(owner))
+    assert "boat.png" in settled(owner, member)
 
 
 def test_a_save_right_after_the_pull_of_a_colleagues_merge_is_claimed(team):
     owner, member = team
     sh(member, "echo more >>boat.png; git commit -qam boat; git push -qu origin HEAD")
-    settle(member, member)
+    settle(member)
     on_the_forge(owner, "git merge -q --squash origin/draw; git commit -qm squashed")
     (before,) = lockable_claims(owner)
     sh(owner, "git pull -q; echo mine >>boat.png")
-    until(lambda: {claim["owner"] for claim in lockable_claims(owner)} - {before["owner"]})
+    settle(owner, member)
+    assert holder_of(owner, "boat.png") != before["owner"]
 
 
 def test_a_member_frees_a_merged_file_of_the_owner(team):
@@ -207,7 +219,7 @@ def test_a_member_frees_a_merged_file_of_the_owner(team):
     assert settled(member=owner, owner=owner) == {"boat.png", "dock.png"}
     on_the_forge(owner, "git merge -q --squash origin/draw; git commit -qm squashed")
     member.done("git", "fetch", "-q")
-    until(lambda: claimed(owner) == {"dock.png"})
+    assert settled(owner, member) == {"dock.png"}
     assert not lockable_claims(member)
 
 
@@ -231,7 +243,7 @@ def test_an_edit_claims_before_it_runs_and_takes_its_own_claim_too(team, edits):
     assert settled(owner, member) == {"dock.png"}
     agent.end(declined, failed=True)
     assert agent.write("boat.png").ok
-    until(lambda: claimed(owner) == {"boat.png"})
+    assert settled(owner, member) == {"boat.png"}
     assert [claim["paths"] for claim in hub_client.claims(member.env, agent=agent.name)] == [["boat.png"]]
     colleague = SimulatedAgent.started(owner, route=OwnProcess)
     assert colleague.write("boat.png", check=False).refusal
@@ -260,7 +272,7 @@ def test_only_a_checkout_with_all_of_the_work_may_go_on(team):
     member.done("git", "worktree", "add", "-qb", "other", other)
     agent = SimulatedAgent.started(member, cwd=other, route=OwnProcess)
     member.write("boat.png")
-    until(lambda: claimed(owner))
+    assert settled(owner, member)
     assert f"unmerged work in {member.repo}" in agent.write("boat.png", check=False).refusal
     sh(member, "git commit -qam boat; echo more >>src/a.py; git commit -qam source")
     settle(member)
@@ -336,7 +348,7 @@ def test_the_claim_follows_only_a_run_that_has_succeeded(team, status, expected)
 def test_a_claim_that_is_asked_for_after_the_save_outlasts_a_discard(team):
     owner, member = team
     member.write("boat.png")
-    until(lambda: claimed(owner))
+    assert settled(owner, member)
     member.done("synapse-git", "claim", "boat.png")
     member.done("git", "restore", "boat.png")
     assert not settled(owner, member)
@@ -347,7 +359,7 @@ def test_a_claim_that_is_asked_for_after_the_save_outlasts_a_discard(team):
 def test_only_a_release_that_names_the_file_frees_it(team):
     owner, member = team
     sh(member, "echo more | tee -a boat.png dock.png")
-    until(lambda: claimed(owner) == {"boat.png", "dock.png"})
+    assert settled(owner, member) == {"boat.png", "dock.png"}
     bare = member.synapse("release")
     assert bare.code != 0 and "Held until the merge: boat.png, dock.png" in bare.text
     assert "Held until the merge: boat.png, dock.png" in member.done("synapse-git", "release", "--all")
@@ -355,18 +367,110 @@ def test_only_a_release_that_names_the_file_frees_it(team):
     sh(owner, advice)
     assert settled(owner, member) == {"dock.png"}
     member.write("boat.png", "a new change\n")
-    until(lambda: claimed(owner) == {"boat.png", "dock.png"})
+    assert settled(owner, member) == {"boat.png", "dock.png"}
 
 
-def test_a_refused_file_is_claimed_only_by_a_new_change(team):
+def test_a_refused_change_gets_the_file_when_its_holder_is_done(team):
     owner, member = team
     owner.write("boat.png")
-    until(lambda: claimed(owner))
+    settle(owner, member)
+    first_holder = holder_of(owner, "boat.png")
     sh(member, "echo more | tee -a boat.png dock.png")
     assert settled(owner, member) == {"boat.png", "dock.png"}
+    assert holder_of(owner, "boat.png") == first_holder
     owner.done("git", "restore", "boat.png")
-    until(lambda: claimed(owner) == {"dock.png"})
-    assert settled(owner, member) == {"dock.png"}
+    settle(owner, member)
+    assert holder_of(owner, "boat.png") == holder_of(owner, "dock.png") != first_holder
+
+
+def test_a_file_that_is_stashed_at_once_is_claimed(team):
+    owner, member = team
+    sh(member, "echo more >>boat.png; git stash -q")
+    assert settled(owner, member) == {"boat.png"}
+
+
+def test_a_commit_that_comes_back_claims_again(team):
+    owner, member = team
+    sh(member, "echo more >>boat.png; git commit -qam boat; git reset -q --hard HEAD~")
+    assert not settled(owner, member)
+    member.done("git", "reset", "-q", "--hard", "ORIG_HEAD")
+    assert settled(owner, member) == {"boat.png"}
+
+
+def test_a_commit_without_hooks_is_claimed_at_the_next_start(team):
+    owner, member = team
+    member.stop_hub()
+    script = """
+    echo more >>boat.png; git add boat.png; git() { command git -c core.hooksPath=/dev/null "$@"; }
+    git update-ref -m snapshot HEAD "$(git commit-tree -p HEAD -m direct "$(git write-tree)")"; git switch -q main
+    """
+    sh(member, script)
+    assert settled(owner, member) == {"boat.png"}
+
+
+def test_a_change_stays_claimed_in_a_colleagues_feature_branch(team):
+    owner, member = team
+    sh(member, "echo more >>boat.png; git commit -qam boat; git push -q origin HEAD")
+    on_the_forge(owner, "git push -q origin origin/draw:refs/heads/feature :draw")
+    sh(member, "git fetch -q --prune; git switch -q main; git branch -qD draw")
+    assert settled(owner, member) == {"boat.png"}
+    on_the_forge(owner, "git push -q origin :feature")
+
+
+def test_a_long_lived_branch_that_the_remote_lacks_keeps_its_changes_claimed(team):
+    owner, member = team
+    sh(member, "git switch -qc develop; echo more >>boat.png; git commit -qam boat")
+    assert settled(owner, member) == {"boat.png"}
+
+
+def test_an_untracked_file_is_claimed_once_it_is_staged_or_an_agent_writes_it(team):
+    owner, member = team
+    sh(member, "echo private | tee offer.png >sketch.png")
+    assert not settled(owner, member)
+    member.done("git", "add", "sketch.png")
+    agent = SimulatedAgent.started(member, route=OwnProcess)
+    assert agent.run("echo new >drawn.png").ok
+    assert settled(owner, member) == {"sketch.png", "drawn.png"}
+    agent.exit()
+
+
+def test_a_save_with_the_same_bytes_or_of_a_skipped_file_claims_nothing(team):
+    owner, member = team
+    sh(member, "cp boat.png copy; mv copy boat.png; git update-index --skip-worktree dock.png; echo more >>dock.png")
+    assert not settled(owner, member)
+    member.done("git", "update-index", "--no-skip-worktree", "dock.png")
+
+
+def test_an_orphan_branch_claims_nothing(team):
+    owner, member = team
+    sh(member, "git checkout -q --orphan apart; git commit -qm first; echo more >>boat.png")
+    assert not settled(owner, member)
+
+
+def test_the_base_says_what_is_lockable_on_an_older_branch(team):
+    owner, member = team
+    sh(member, "echo more | tee -a src/a.py boat.png; git commit -qam both")
+    assert settled(owner, member) == {"boat.png"}
+    on_the_forge(owner, "echo 'a.py lockable=true' >.gitattributes; git commit -qam other")
+    member.done("git", "fetch", "-q")
+    assert settled(owner, member) == {"src/a.py"}
+    on_the_forge(owner, "git revert --no-edit HEAD")
+
+
+def test_a_sparse_checkout_claims_too(team):
+    owner, member = team
+    sh(member, "git sparse-checkout set --no-cone '*.png'; echo more >>boat.png")
+    assert settled(owner, member) == {"boat.png"}
+    sh(member, "git restore boat.png; git sparse-checkout disable")
+
+
+def test_a_colleagues_file_may_be_taken_back_out_of_a_branch(team):
+    owner, member = team
+    sh(member, "echo more | tee -a boat.png dock.png; git commit -qam both; synapse-git release dock.png")
+    owner.write("dock.png")
+    assert settled(owner, member) == {"boat.png", "dock.png"}
+    refused(member.commit("dock.png", ""), "dock.png")
+    sh(member, "git checkout -q origin/main -- dock.png; git commit -qm 'leave the dock alone'")
 
 
 def test_a_further_claim_begins_after_512_files(team):
@@ -392,7 +496,7 @@ def test_letter_case_is_ignored_where_git_ignores_it(team):
     refused(owner.commit("Gull.png", "ana"))
     on_the_forge(owner, "git merge -q --squash origin/draw; git commit -qm squashed")
     owner.done("git", "fetch", "-q")
-    until(lambda: claimed(owner) == {"dock.png"})
+    assert settled(owner, member) == {"dock.png"}
     member.done("git", "config", "--unset", "core.ignoreCase")
 
 
@@ -403,8 +507,6 @@ def test_a_commit_is_claimed_when_the_owner_is_back_also_after_a_switch_and_a_re
     settle(member)
     sh(member, "git restore dock.png; git switch -q main")
     member.stop_hub()
-    settle(owner, member)
-    until(lambda: claimed(owner))
     assert settled(owner, member) == {"boat.png"}
 
 
@@ -423,7 +525,8 @@ def test_a_file_in_git_lfs_is_claimed_until_its_merge(box, tmp_path):
         member.stop_hub()
         on_the_forge(owner, "git merge -q --squash origin/draw; git commit -qm squashed")
         owner.done("git", "fetch", "-q")
-        until(lambda: not claimed(owner))
+        settle(owner)
+        assert not claimed(owner)
 
 
 def test_a_file_in_a_submodule_is_claimed_until_it_is_pushed_there(box, tmp_path):
@@ -434,25 +537,38 @@ def test_a_file_in_a_submodule_is_claimed_until_it_is_pushed_there(box, tmp_path
         sh(member, "git commit -qm art; synapse-git install")
         settle(member)
         member.write("art/boat.png")
-        until(lambda: claimed(owner) == {"art/boat.png"})
+        assert settled(owner, member) == {"art/boat.png"}
         sh(member, "cd art; echo more >>dock.png; git commit -qam both")
         assert settled(owner, member) == {"art/boat.png", "art/dock.png"}
         sh(member, "cd art; git push -q")
-        until(lambda: not claimed(owner))
+        assert not settled(owner, member)
 
 
-def test_past_the_limit_on_claims_the_commit_advises_claiming_the_folder(box, repo):
+def test_past_the_limit_on_lockable_claims_the_advised_claim_of_the_folder_works(box, repo):
     for number in range(MAX_CLAIMS_PER_AGENT):
-        claim = {"agent": "ana", "namespace": "other", "task_id": f"t{number}", "paths": [f"{number}"]}
+        claim = {"agent": "ana", "namespace": "other", "task_id": f"lockable:{number}", "paths": [f"{number}"]}
         hub_client.command(box.env, "/v2/claim", claim)
     box.write("art/.gitattributes", "*.png lockable\n")
     box.write("art/boat.png")
-    box.done("git", "add", "art")
+    sh(box, "git switch -qc draw; git add art")
     warning = allowed(box.git("commit", "-qm", "boat")).err
-    assert "nothing protects art/boat.png" in warning
-    box.done("synapse-git", "release", "-t", "t0", agent="ana")
-    sh(box, warning.partition("Claim their folder:")[2])
+    assert "so nothing protects it: art/boat.png" in warning
+    sh(box, warning.partition("Claim the folder:")[2])
+    settle(box)
     assert ["art"] in [claim["paths"] for claim in hub_client.claims(box.env)]
+    assert not box.synapse("status", "--json").json()["needs_you"]
+
+
+def test_a_clone_that_is_away_keeps_its_claims_and_one_without_the_guard_has_none(box, tmp_path):
+    with pair(box, tmp_path) as (owner, member):
+        start_gallery(owner, member)
+        sh(member, "git switch -qc draw; echo more >>boat.png; git commit -qam boat")
+        away = member.repo.rename(member.home / "away")
+        assert settled(owner, member) == {"boat.png"}
+        away.rename(member.repo)
+        assert settled(owner, member) == {"boat.png"}
+        sh(member, "synapse-git uninstall; echo more >>dock.png")
+        assert not settled(owner, member)
 
 
 @long_only
@@ -475,6 +591,6 @@ def test_changes_from_before_the_join_claim_nothing(box, tmp_path):
             host.clone(upstream)
         start_gallery(member)
         sh(member, "git switch -qc draw; echo more >>boat.png; git commit -qam boat")
-        until(lambda: claimed(member) == {"boat.png"})
+        assert settled(member, member) == {"boat.png"}
         allowed(join(member, *start_team(owner)))
         assert not settled(owner, member)

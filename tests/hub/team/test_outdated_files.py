@@ -9,7 +9,7 @@ from synapse_git.client import hub_client
 from tests.hub.team.desktop import two_people
 from tests.hub.team.hosts import NAMESPACE
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.support.waiting import settle, until
+from tests.support.waiting import settle
 
 CHANGE = "echo newer >>src/a.py"
 
@@ -23,7 +23,8 @@ def people(box, tmp_path):
 def merge(author, owner, script):
     """Commit what ``script`` changes, push that to main, and wait until its files are free."""
     author.sh(f"{script}; git commit -qam change; git push -q")
-    until(lambda: settle(author, owner) or not hub_client.claims(owner.env))
+    settle(author, owner)
+    assert not hub_client.claims(owner.env)
 
 
 def test_an_agents_edit_is_refused_once_with_the_command_that_pulls(people):
@@ -55,11 +56,11 @@ def test_the_user_is_told_at_the_save_until_she_has_pulled(people):
     bob.write("src/new.py")
     assert bob.alerts() == []
     bob.sh("rm src/new.py; echo mine | tee -a src/a.py >>src/b.py")
-    until(lambda: any(item["text"].endswith("newer version: src/a.py, src/b.py") for item in bob.alerts()))
+    assert [item["text"].rpartition("newer version: ")[2] for item in bob.alerts()] == ["src/a.py, src/b.py"]
     assert "origin/main has a newer version" in bob.sh("git commit -qam mine")
 
     bob.sh("git fetch -q; git reset -q --hard origin/main")
-    until(lambda: not bob.alerts())
+    assert not bob.alerts()
 
 
 def test_a_fetched_version_counts_although_no_hub_has_seen_its_merge(box, people):
@@ -68,7 +69,7 @@ def test_a_fetched_version_counts_although_no_hub_has_seen_its_merge(box, people
     bob.sh("git fetch -q")
     settle(bob)
     bob.write("src/a.py")
-    (item,) = until(bob.alerts)
+    (item,) = bob.alerts()
     assert item["text"] == "changed here, but origin/main has a newer version: src/a.py"
 
 
@@ -78,7 +79,8 @@ def test_a_branch_whose_own_version_was_squashed_is_not_outdated(box, people):
     settle(bob, ana)
     box.done("sh", "-ec", "cd first; git fetch -q; git merge -q --squash origin/work; git commit -qm all; git push -q")
     ana.sh("git fetch -q")
-    until(lambda: settle(ana, bob) or not hub_client.claims(ana.env))
+    settle(ana, bob)
+    assert not hub_client.claims(ana.env)
 
     assert SimulatedAgent.started(ana).append("src/a.py", check=False).refusal
     assert SimulatedAgent.started(bob).append("src/a.py").ok
@@ -102,8 +104,6 @@ def test_a_merge_under_an_ordinary_claim_is_recorded_too(people):
     """Ana does not fetch. On an orphan branch, which Git cannot compare with main, she is not held up."""
     ana, bob = people
     ana.sh("git checkout -q --orphan apart; git commit -qm first; git switch -q main")
-    # That commit has claimed its files. They are freed in the background, since the branch has no base.
-    until(lambda: settle(ana) or not hub_client.claims(ana.env))
     merge(bob, ana, f"synapse-git claim src --until-merged; {CHANGE}")
     assert "newer version" in SimulatedAgent.started(ana).append("src/a.py", check=False).refusal
     ana.sh("git switch -q apart")
@@ -120,11 +120,11 @@ def test_a_save_while_the_owner_is_away_is_checked_when_it_is_back(people, after
     assert bob.alerts() == []
     bob.sh(afterwards)
     settle(ana)
-    (item,) = until(bob.alerts)
+    (item,) = bob.alerts()
     assert item["text"] == "changed here, but origin/main has a newer version: src/a.py"
 
 
-def test_a_postponed_claim_raises_no_alert_on_an_older_branch(people):
+def test_a_change_from_an_outage_raises_no_alert_on_an_older_branch(people):
     ana, bob = people
     merge(ana, ana, CHANGE)
     bob.sh("git branch older; git pull -q")
@@ -132,5 +132,28 @@ def test_a_postponed_claim_raises_no_alert_on_an_older_branch(people):
     ana.stop_hub()
     bob.sh(f"{CHANGE}; git commit -qam change; git switch -q older")
     settle(ana)
-    until(lambda: settle(bob) or hub_client.claims(ana.env))
     assert bob.alerts() == []
+    assert hub_client.claims(ana.env)
+
+
+def test_the_alert_stays_while_the_owner_is_away_and_after_a_restart(people):
+    ana, bob = people
+    merge(ana, ana, CHANGE)
+    bob.write("src/a.py")
+    (item,) = bob.alerts()
+    ana.stop_hub()
+    bob.sh("git branch spare")
+    assert bob.alerts() == [item]
+    bob.stop_hub()
+    assert bob.alerts() == [item]
+
+
+def test_the_alert_names_the_newer_version_once_the_holder_has_merged_hers(box, people):
+    ana, bob = people
+    ana.sh(f"git switch -qc work; {CHANGE}; git commit -qam change; git push -qu origin HEAD")
+    box.done("sh", "-ec", "cd first; git fetch -q; git merge -q --squash origin/work; git commit -qm all; git push -q")
+    bob.write("src/a.py")
+    assert "claimed by ana/" in bob.alerts()[0]["text"]
+    ana.sh("git fetch -q")
+    settle(ana, bob)
+    assert [item["text"] for item in bob.alerts()] == ["changed here, but origin/main has a newer version: src/a.py"]

@@ -411,7 +411,7 @@ class ToolCall:
             self._edits = stages.edit_claims.announce(run, intent.edits) | self._edits
             # Claim lockable files first. If a colleague was quicker, the edit's own claim is then refused.
             for here, paths in allowed.lockable:
-                stages.edit_claims.lockable.before_edit(self.agent, here, paths)
+                stages.edit_claims.lockable.before_edit(here, paths)
             stages.edit_claims.take(self.agent, allowed.to_claim, shared)
         return allowed
 

@@ -22,7 +22,7 @@ def spelled(checkouts: Checkouts, state: State, command: TakeClaim) -> tuple[str
     requested = command.paths or ()
     root = _root_with_hooks(state, command)
     # An "explicit" claim is the kind that `claim` takes. Claims of the other kinds come only from our own commands.
-    if not root or ClaimKind.of(command.task_id) is not ClaimKind.EXPLICIT:
+    if not root or not ClaimKind.of(command.task_id).is_lasting:
         return requested
     paths = [os.fsdecode(repo_paths.to_bytes(path)) for path in requested]
     try:

@@ -11,8 +11,8 @@ from synapse_git.repo import checkout
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.core.claim import Claim, comparable
+from synapse_hub.event_loop import EventLoop
 from synapse_hub.guard.sessions.registry import Sessions
-from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.service.services import Services
 
 

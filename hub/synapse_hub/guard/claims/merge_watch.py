@@ -5,7 +5,8 @@ ends the claim. In a team, her hub also sends a report of the pushed work to the
 the team's claims. With that report, the other hubs can prove the merge while Ana's machine is away.
 
 This module decides when to scan a claim: only after a ref, a claimed file or the claim has changed. `work_scanner`
-reads Git, and `scan_sender` sends the results. Start reading at `MergeWatch.poll`.
+reads Git, and `scan_sender` sends the results. Start reading at `MergeWatch.poll`. The package `lockable` does all
+this for the claims that changes of lockable files take.
 """
 
 import logging
@@ -18,31 +19,26 @@ from functools import partial
 from typing import override
 
 from synapse_git.agents import agent_names
-from synapse_git.base import repo_paths
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, NAMES_TREE
 from synapse_git.base.errors import SynapseError
-from synapse_git.claimed_work import tracking
-from synapse_git.claimed_work.tracking import Branches, Work
+from synapse_git.claimed_work.tracking import Branches
 from synapse_git.repo import checkout, operations
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.core.claim import Claim, TaskKey
-from synapse_hub.guard.claims import leaving_files
+from synapse_hub.event_loop import EventLoop
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
-from synapse_hub.guard.claims.expected_changes import ExpectedChanges
 from synapse_hub.guard.claims.local_clones import LocalClones
 from synapse_hub.guard.claims.merged_commits import MergedCommits
-from synapse_hub.guard.claims.outdated_files import OutdatedFiles
 from synapse_hub.guard.claims.scan_sender import ScanSender
 from synapse_hub.guard.claims.watched_claims import HoldersChange, HoldersPushes, PollCache, WatchedClaim, covered_files
 from synapse_hub.guard.claims.work_file import WorkFile
 from synapse_hub.guard.claims.work_scanner import WorkScanner, ends_at_merge
 from synapse_hub.guard.line_authors.checkouts import Checkouts
-from synapse_hub.guard.transport.event_loop import EventLoop
+from synapse_hub.lockable.reconciler import Reconciler
 from synapse_hub.service.known_merges import KnownMerges
 from synapse_hub.service.services import Services
-from synapse_hub.threads import in_background, in_own_thread, in_thread
+from synapse_hub.threads import in_own_thread, in_thread
 
 # How long the check of a commit or push waits for the proof of a merge. After that, the claim still counts for it.
 _CATCH_UP_S = CLIENT_DEADLINE_SECONDS / 4
@@ -67,18 +63,17 @@ class MergeWatch(KnownMerges):
         loop: EventLoop,
         checkouts: Checkouts,
         ends: ClaimEnds,
-        outdated: OutdatedFiles,
+        lockable: Reconciler,
         state_dir: str,
     ) -> None:
         self._services = services
         self._checkouts = checkouts
-        self._ends = ends
         self._clones = LocalClones(services, checkouts)
         self._file = WorkFile(state_dir)
-        self._expected = ExpectedChanges()
+        self._lockable = lockable
         self._merged_commits = MergedCommits()
-        self._scanner = WorkScanner(services, self._clones, ends, self._file, self._expected, self._merged_commits)
-        self._sender = ScanSender(services, loop, self._clones, outdated)
+        self._scanner = WorkScanner(services, self._clones, ends, self._file, self._merged_commits)
+        self._sender = ScanSender(services, loop, lockable)
         self._watched = defaultdict[TaskKey, WatchedClaim](WatchedClaim)
         for key, work_by_clone in self._file.read().items():
             self._watched[key] = WatchedClaim(work_by_clone)
@@ -97,10 +92,13 @@ class MergeWatch(KnownMerges):
         cache = PollCache()
         own = {}
         for claim in self._own_claims():
+            if claim.is_lockable:
+                if claim.report and claim.report.is_whole:
+                    self._merged_commits.expect_merge(claim, claim.report)
             # An automatic claim is watched only once a hook has told of work under it.
-            if claim.kind is ClaimKind.EXPLICIT or claim.key in watched_keys:
+            elif claim.kind is ClaimKind.EXPLICIT or claim.key in watched_keys:
                 own[claim.key] = claim
-        of_teams = {claim.key: claim for claim in self._teams_claims() if claim.until_merged}
+        of_teams = {claim.key: claim for claim in self._teams_claims() if claim.until_merged and not claim.is_lockable}
         claims = of_teams | own
 
         for key in watched_keys:
@@ -138,8 +136,7 @@ class MergeWatch(KnownMerges):
             else:
                 self._scanner.scan_others_claim(claim, watched, cache)
             self._sender.send(claim, watched)
-            has_found_merge = watched.is_merged or watched.leaving.merged
-            if waits and has_found_merge:
+            if waits and watched.is_merged:
                 # A check that follows at once must find the claim ended. The time counts from the scan, so that later
                 # checks do not wait again while the owner is away.
                 self._wait_for_end(claim, deadline=watched.scanned_at + _CATCH_UP_S)
@@ -174,9 +171,13 @@ class MergeWatch(KnownMerges):
     async def catch_up(self, namespace: str, *, is_new: bool = False) -> None:
         if is_new or namespace in self._namespaces_awaiting_merge:
             await in_own_thread(self._poll_briefly, namespace)
+        if self._lockable.awaits_merge(namespace):
+            await in_own_thread(self._lockable.catch_up, namespace)
 
     @override
     def is_proved(self, claim: Claim) -> bool:
+        if claim.is_lockable:
+            return self._lockable.is_proved(claim)
         watched = self._watched.get(claim.key)
         proved = watched.proved if watched else None
         return proved is not None and proved.epoch == claim.epoch and proved.report == claim.report
@@ -188,7 +189,7 @@ class MergeWatch(KnownMerges):
     @override
     def kept_by(self, key: TaskKey) -> Mapping[str, list[str]] | None:
         watched = self._watched.get(key)
-        return watched.kept_by if watched else None
+        return watched.kept_by if watched else self._lockable.kept_by(key)
 
     @override
     def merged_files(self) -> Mapping[str, Collection[str]]:
@@ -203,7 +204,7 @@ class MergeWatch(KnownMerges):
         taken_here = {claim.key for claim in self._services.claims.in_worktree(here.tree())}
         for claim in self._own_claims():
             applies_here = claim.key in taken_here or _applies_to_whole_project(claim, here)
-            if not applies_here or not covered_files(claim, here.outer, paths):
+            if claim.is_lockable or not applies_here or not covered_files(claim, here.outer, paths):
                 continue
             if not claim.report and not ends_at_merge(claim, here):
                 # Nobody needs to know this claim's work.
@@ -220,7 +221,7 @@ class MergeWatch(KnownMerges):
 
     def before_check(self, directory: str) -> None:
         """Poll the project of ``directory`` now, if a claim there ends with a merge."""
-        if not self._namespaces_awaiting_merge:
+        if not self._namespaces_awaiting_merge and not self._lockable.awaits_merge():
             return
         with suppress(SynapseError, OSError):
             root = checkout.root_around(directory)
@@ -230,20 +231,23 @@ class MergeWatch(KnownMerges):
             namespace = self._checkouts.at(root).namespace()
             if namespace in self._namespaces_awaiting_merge:
                 self._poll_briefly(namespace)
+            self._lockable.catch_up(namespace)
 
     def before_push(self, here: Checkout, pusher: str, updates: Sequence[_PushLine]) -> bool:
         """Report what the holder is pushing, and wait up to `_REPORT_S` for the owner to accept the report.
 
         Return true if the owner has accepted it by then, or no report was due. ``pusher`` is '' for the user.
         """
+        has_reported_lockable = not updates or self._lockable.before_push(here)
         claims = [claim for claim in self._own_claims() if claim.report and _applies_to_whole_project(claim, here)]
+        claims = [claim for claim in claims if not claim.is_lockable]
         if pusher:
             claims = [claim for claim in claims if _counts_as_holder(claim, [pusher])]
         if not claims or not updates:
-            return True
+            return has_reported_lockable
         reporting = in_thread(self._report_push, here, claims, updates)
         futures.wait([reporting], _REPORT_S)
-        return reporting.done() and not reporting.exception() and reporting.result()
+        return has_reported_lockable and reporting.done() and not reporting.exception() and reporting.result()
 
     def _report_push(self, here: Checkout, claims: Sequence[Claim], updates: Sequence[_PushLine]) -> bool:
         """Send the reports that ``updates`` change. Return true if the owner has accepted all of them."""
@@ -275,66 +279,6 @@ class MergeWatch(KnownMerges):
                 self._watched[claim.key].new_pushes.append(HoldersPushes(here.common_dir, under_claim))
                 affected.append(claim)
         return affected
-
-    # ---- files with Git's `lockable` attribute, whose paths are spelled as in claims ----
-
-    def expect(self, namespace: str, paths: Collection[str]) -> None:
-        """Keep lockable files in their claim until `stop_expecting`, even if a scan finds no change of them."""
-        self._expected.add(namespace, paths)
-
-    def stop_expecting(self, namespace: str, paths: Collection[str]) -> None:
-        self._expected.remove(namespace, paths)
-
-    def note_work(self, key: TaskKey, work: Work, paths: Collection[str]) -> bool:
-        """Note where a claim's lockable files were changed. Return true if one may be being released right now."""
-        watched = self._watched[key]
-        watched.new_lockable_work.append(work)
-        # Invalidate before reading `leaving`. Then either `ScanSender` holds the release back, or the caller is told.
-        watched.invalidate_scan()
-        being_released = {*watched.leaving.merged, *watched.leaving.given_up}
-        namespace, _task = key
-        in_background(partial(self.poll, namespace))
-        return not being_released.isdisjoint(paths)
-
-    def unfinished(self, key: TaskKey) -> frozenset[str]:
-        """Return the files of a claim in which the last scan has found unmerged or uncommitted work."""
-        watched = self._watched.get(key)
-        return watched.unfinished if watched else frozenset()
-
-    def files_with_work(self, here: Checkout, work: Work, paths: set[str]) -> set[str]:
-        """Return those of the unclaimed ``paths`` that have unmerged ``work`` in the clone of ``here``."""
-
-        def covered(files: Collection[str]) -> set[str]:
-            return {file for file in files if here.spell(file) in paths}
-
-        snapshot = Branches(here)
-        unmerged = tracking.survey(work, snapshot, covered).unmerged
-        stashed_or_rebasing = tracking.put_aside(work, snapshot, covered)
-        uncommitted = self._ends.unfinished(here)
-        return paths & uncommitted.union(in_tree([*unmerged, *stashed_or_rebasing], here))
-
-    def work_elsewhere(self, here: Checkout, paths: Collection[str]) -> Iterator[tuple[str, list[str]]]:
-        """Yield each place on this machine that has work on lockable ``paths`` which ``here`` lacks, with those paths.
-
-        A place is given in words, such as "on the branch draw". Stashed work is in no place.
-        """
-        for claim in self._own_claims():
-            if not claim.is_lockable or claim.namespace != here.namespace():
-                continue
-            claimed_paths = claim.covered(paths)
-            if not claimed_paths:
-                continue
-            watched = self._watched[claim.key]
-            all_work = [*watched.work_by_clone.values(), *watched.new_lockable_work]
-            git_dirs = {*work.git_dirs for work in all_work}
-            # If `here` is a submodule, its superproject (`outer`) lists the same uncommitted files.
-            other_git_dirs = git_dirs - {here.git_dir, here.outer.git_dir}
-            for there in self._clones.checkouts(sorted(other_git_dirs)):
-                if files := sorted(self._ends.unfinished(there).intersection(claimed_paths)):
-                    yield f"in {repo_paths.show(there.root)}", files
-            for branch in watched.on_branches:
-                if files := leaving_files.lacking(here, branch, claimed_paths):
-                    yield f"on the branch {repo_paths.show(branch.name)}", files
 
 
 @contextmanager

@@ -11,8 +11,8 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.activity import CheckoutActivity
 from synapse_hub.core.commands import RegisterWorktree
 from synapse_hub.core.refusals import Rejected
+from synapse_hub.event_loop import EventLoop
 from synapse_hub.guard.sessions.session_memory import SessionMemory
-from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.service import worktrees
 from synapse_hub.service.services import Services
 

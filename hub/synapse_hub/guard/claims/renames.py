@@ -14,8 +14,8 @@ from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.head_moves import ReflogMove
 from synapse_hub.core.claim import Claim
+from synapse_hub.event_loop import EventLoop
 from synapse_hub.guard.claims.finished import Ending
-from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.service.services import Services
 from synapse_hub.service.team import claim_work
 
@@ -53,7 +53,7 @@ def _committers_claims(services: Services, here: Checkout, commit: Ending) -> li
     found = []
     for claim in (*on_this_worktree, *on_all_worktrees):
         # If the new name of a lockable file is lockable too, the commit itself has claimed it.
-        follows_renames = claim.kind is ClaimKind.EXPLICIT and not claim.is_lockable
+        follows_renames = claim.kind is ClaimKind.EXPLICIT
         if follows_renames and _may_be_by_holder(commit, claim) and claim.covered(commit.files):
             found.append(claim)
     return found

@@ -6,16 +6,11 @@ answer. The caller holds the claim's lock.
 
 from dataclasses import dataclass
 
-from msgspec.structs import replace
-
 from synapse_git.claimed_work.report import WorkReport
-from synapse_git.repo import lockable_files
 from synapse_hub.core.claim import Claim
-from synapse_hub.guard.claims import leaving_files
-from synapse_hub.guard.claims.local_clones import LocalClones
-from synapse_hub.guard.claims.outdated_files import OutdatedFiles
-from synapse_hub.guard.claims.watched_claims import Leaving, PollCache, WatchedClaim
-from synapse_hub.guard.transport.event_loop import EventLoop
+from synapse_hub.event_loop import EventLoop
+from synapse_hub.guard.claims.watched_claims import WatchedClaim
+from synapse_hub.lockable.reconciler import Reconciler
 from synapse_hub.service.services import Services
 from synapse_hub.service.team import claim_work
 
@@ -24,8 +19,7 @@ from synapse_hub.service.team import claim_work
 class ScanSender:
     _services: Services
     _loop: EventLoop
-    _clones: LocalClones
-    _outdated: OutdatedFiles
+    _lockable: Reconciler
 
     def send(self, claim: Claim, watched: WatchedClaim) -> None:
         """Send the last scan's result, if the claim does not show it yet. The next poll repeats a failed request."""
@@ -35,20 +29,11 @@ class ScanSender:
         if watched.last_request and not watched.last_request.done():
             return
 
-        if claim.report and not claim.is_lockable:
-            will_end_or_replace_report = watched.is_merged or watched.has_unsent_report(claim)
-            if will_end_or_replace_report:
-                self._record_merged_versions(claim, claim.report)
-
-        # If a file has changed since the scan, it may have new work. So release nothing until the next scan.
-        leaving = Leaving() if watched.is_scan_invalid else watched.leaving
+        if claim.report and (watched.is_merged or watched.has_unsent_report(claim)):
+            # The report is about to go. Others must still be warned if they change an older lockable file.
+            self._lockable.record_merge(claim.namespace, claim.report)
         if watched.is_merged:
             watched.last_request = self._loop.start(claim_work.end_as_merged(self._services, claim))
-        elif leaving.merged:
-            self._outdated.record_merge(claim, leaving)
-            watched.last_request = self._loop.start(claim_work.end_as_merged(self._services, claim, leaving.merged))
-        elif leaving.given_up:
-            watched.last_request = self._loop.start(claim_work.give_up(self._services, claim, leaving.given_up))
         elif watched.has_unsent_report(claim):
             self.send_report(claim, watched)
 
@@ -62,12 +47,3 @@ class ScanSender:
 
         if watched.report:
             watched.last_request = self._loop.start(deliver(watched.report))
-
-    def _record_merged_versions(self, claim: Claim, report: WorkReport) -> None:
-        """Record which lockable files of an ordinary claim are merged, so that others are warned of older versions."""
-        clones = self._clones.one_checkout_each(self._clones.of_project(claim.namespace))
-        with_lockable = [clone for clone in clones if lockable_files.is_used(clone.root, clone.git_dir)]
-        # A pushed version counts as merged even if the file has further work.
-        all_finished = replace(report, further_files=())
-        merged = leaving_files.of_report(claim, all_finished, with_lockable, PollCache())
-        self._outdated.record_merge(claim, merged)

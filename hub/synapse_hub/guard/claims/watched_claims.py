@@ -17,46 +17,8 @@ from synapse_git.claimed_work.report import WorkReport
 from synapse_git.claimed_work.tracking import Branches, Push, Work
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
-from synapse_git.repo.file_versions import FileVersion
 from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.core.claim import Claim, comparable
-
-
-class BranchFiles(NamedTuple):
-    """The file ``versions`` that a branch in the clone of ``here`` has yet to merge into the branch ``base``."""
-
-    here: Checkout
-    ref: str
-    name: str
-    tip: str
-    base: str
-    versions: list[FileVersion]
-
-
-class BaseTip(NamedTuple):
-    """A ``commit`` of the base branch ``name``, such as main, into which the work on ``files`` is merged.
-
-    The files are spelled as Git spells them in the checkout ``here``.
-    """
-
-    here: Checkout
-    name: str
-    commit: str
-    files: set[str]
-
-
-class Leaving(NamedTuple):
-    """The files to release from a claim on lockable files, spelled as the claim lists them.
-
-    Attributes:
-        merged: the files whose work is merged.
-        given_up: the files of which no change is left.
-        bases: where the merged files were found.
-    """
-
-    merged: Collection[str] = ()
-    given_up: Collection[str] = ()
-    bases: Collection[BaseTip] = ()
 
 
 class HoldersChange(NamedTuple):
@@ -86,7 +48,6 @@ class WatchedClaim:
 
     new_changes: list[HoldersChange] = field(default_factory=list)
     new_pushes: list[HoldersPushes] = field(default_factory=list)
-    new_lockable_work: list[Work] = field(default_factory=list)
 
     # ---- the last scan ----
 
@@ -103,12 +64,8 @@ class WatchedClaim:
     report: WorkReport | None = None
     # The unmerged branches and a few uncommitted files, for `status`.
     kept_by: dict[str, list[str]] | None = None
-    # All files with unmerged or uncommitted work.
-    unfinished: frozenset[str] = frozenset()
-    # The whole claim can end. A claim on lockable files has the next two fields instead.
+    # The whole claim can end.
     is_merged: bool = False
-    leaving: Leaving = field(default_factory=Leaving)
-    on_branches: list[BranchFiles] = field(default_factory=list)
     # Another machine's claim, as it was when its report proved the merge.
     proved: Claim | None = None
 
@@ -125,14 +82,10 @@ class WatchedClaim:
     def invalidate_scan(self) -> None:
         self.scan_inputs = None
 
-    @property
-    def is_scan_invalid(self) -> bool:
-        return self.scan_inputs is None
-
     def begin_scan(self, inputs: object) -> None:
-        """Record what a new scan depends on, and forget what the last scan has found merged or given up."""
+        """Record what a new scan depends on, and forget whether the last scan has found the merge."""
         self.scan_inputs, self.scanned_at = inputs, time.time()
-        self.is_merged, self.leaving = False, Leaving()
+        self.is_merged = False
 
     def wait_for_request(self, timeout_s: float) -> None:
         if self.last_request:
@@ -154,7 +107,6 @@ class Findings:
         reports: one for each clone.
         branches: the branches with ``unmerged`` files.
         changed: the claimed files that the work has changed, whether merged or not.
-        on_branches, bases: for a claim on lockable files, where its unmerged and its merged files are.
     """
 
     checkouts: list[Checkout] = field(default_factory=list)
@@ -163,8 +115,6 @@ class Findings:
     changed: set[str] = field(default_factory=set)
     unmerged: set[str] = field(default_factory=set)
     uncommitted: set[str] = field(default_factory=set)
-    on_branches: list[BranchFiles] = field(default_factory=list)
-    bases: list[BaseTip] = field(default_factory=list)
 
 
 class PollCache:

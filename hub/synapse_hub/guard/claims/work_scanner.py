@@ -3,9 +3,6 @@
 A claim's "work" is what is changed under its paths. In a team, the claim has a report of its pushed work, so that other
 machines can prove the merge. Start at `WorkScanner.scan_own_claim` and `scan_others_claim`. They store their results in
 a `WatchedClaim`, whose lock the caller holds. They never fetch.
-
-A change of a file with Git's ``lockable`` attribute takes a claim by itself. Such a lockable claim does not end as a
-whole: `leaving_files` decides which files to release.
 """
 
 import os
@@ -26,9 +23,7 @@ from synapse_git.repo import checkout, guard_settings, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.core.claim import Claim
-from synapse_hub.guard.claims import leaving_files
 from synapse_hub.guard.claims.claim_ends import ClaimEnds
-from synapse_hub.guard.claims.expected_changes import ExpectedChanges
 from synapse_hub.guard.claims.finished import Occasion
 from synapse_hub.guard.claims.local_clones import LocalClones
 from synapse_hub.guard.claims.merged_commits import MergedCommits
@@ -45,7 +40,6 @@ class _OwnScanInputs(NamedTuple):
     worktree_roots: list[str]
     checkouts_per_clone: list[int]
     refs_stamps: list[object]
-    expected_changes: set[str]
 
 
 class _OthersScanInputs(NamedTuple):
@@ -67,7 +61,6 @@ class WorkScanner:
     _clones: LocalClones
     _ends: ClaimEnds
     _file: WorkFile
-    _expected: ExpectedChanges
     _merged_commits: MergedCommits
 
     def scan_own_claim(self, claim: Claim, watched: WatchedClaim, cache: PollCache) -> None:
@@ -86,14 +79,13 @@ class WorkScanner:
             worktree_roots=roots,
             checkouts_per_clone=[len(work.git_dirs) for work in watched.work_by_clone.values()],
             refs_stamps=[cache.refs_stamp(clone) for clone in clones],
-            expected_changes=self._expected.in_claim(claim),
         )
         if inputs == watched.scan_inputs:
             return
         watched.begin_scan(inputs)
         # If the scan fails, nobody may prove the merge from an outdated report.
-        watched.report = replace(claim.report, has_further_work=True, further_files=None) if claim.report else None
-        self._scan(claim, watched, Findings(uncommitted=set(inputs.expected_changes)), cache)
+        watched.report = replace(claim.report, has_further_work=True) if claim.report else None
+        self._scan(claim, watched, Findings(), cache)
 
     def scan_others_claim(self, claim: Claim, watched: WatchedClaim, cache: PollCache) -> None:
         """Compare the report of another machine's claim with each clone here, unless nothing has changed."""
@@ -102,14 +94,7 @@ class WorkScanner:
         if inputs == watched.scan_inputs:
             return
         watched.begin_scan(inputs)
-        if not claim.report:
-            return
-        if claim.is_lockable:
-            checkouts = self._clones.one_checkout_each(clones)
-            watched.leaving = leaving_files.of_report(claim, claim.report, checkouts, cache)
-            if len(watched.leaving.merged) == len(claim.paths):
-                watched.proved = claim
-        elif claim.report.is_whole and self._is_merged_in(clones, claim.report, cache):
+        if claim.report and claim.report.is_whole and self._is_merged_in(clones, claim.report, cache):
             watched.is_merged, watched.proved = True, claim
 
     def _is_merged_in(self, clones: Collection[str], report: WorkReport, cache: PollCache) -> bool:
@@ -182,9 +167,6 @@ class WorkScanner:
             tracking.note_commit(work, snapshot, change.ref, change.commit, covered)
 
         survey = tracking.survey(work, snapshot, covered, _tips_in_other_clones(watched, work))
-        if claim.is_lockable:
-            leaving_files.note_branches(found, here, work, snapshot, survey)
-
         checkouts = [*self._clones.checkouts(tracking.checkouts_with(work, snapshot))]
         uncommitted = self._uncommitted(claim, checkouts)
         stashed_or_rebasing = tracking.put_aside(work, snapshot, covered)
@@ -221,15 +203,10 @@ class WorkScanner:
             report = replace(last_report, has_further_work=_may_lack_work(last_report, deleted_work))
         elif found.reports:
             report = reporting.of_all_clones(found.reports)
-            ends_as_a_whole = claim.until_merged and not claim.is_lockable
-            watched.is_merged = ends_as_a_whole and _is_all_merged(found, deleted_work)
-        elif claim.is_lockable and watched.work_by_clone:
-            # The clones with the work were deleted before anything was pushed.
-            report = WorkReport(branches=())
+            watched.is_merged = claim.until_merged and _is_all_merged(found, deleted_work)
         else:
             return
 
-        watched.unfinished = frozenset(found.unmerged | found.uncommitted)
         if found.uncommitted:
             report = replace(report, has_further_work=True)
         report = report.shortened()
@@ -241,28 +218,9 @@ class WorkScanner:
         other_clones = set(self._clones.of_project(claim.namespace))
         if not last_report:
             other_clones -= {clone for clone in existing_clones if clone in with_commits}
-        self._conclude_from_report(claim, watched, found, report, other_clones, cache)
-
-    def _conclude_from_report(
-        self,
-        claim: Claim,
-        watched: WatchedClaim,
-        found: Findings,
-        report: WorkReport,
-        other_clones: Collection[str],
-        cache: PollCache,
-    ) -> None:
-        """Set the results in ``watched`` that need a comparison of the new ``report`` with ``other_clones``."""
-        if claim.is_lockable:
-            watched.report = replace(report, further_files=leaving_files.further_files(report, found)).shortened()
-            checkouts = self._clones.one_checkout_each(other_clones)
-            in_other_clones = leaving_files.of_report(claim, watched.report, checkouts, cache)
-            watched.leaving = leaving_files.of_holder(claim, found, in_other_clones)
-            watched.on_branches = found.on_branches
         if claim.until_merged and claim.report and report.is_whole:
             self._merged_commits.expect_merge(claim, report)
-            if not claim.is_lockable and self._is_merged_in(other_clones, report, cache):
-                watched.is_merged = True
+            watched.is_merged = watched.is_merged or self._is_merged_in(other_clones, report, cache)
 
     def _add_reported_work(self, claim: Claim, report: WorkReport, found: Findings, *, is_clone_deleted: bool) -> None:
         """Add to ``found`` the work that no clone here has, and that only ``report`` describes."""
@@ -272,8 +230,6 @@ class WorkScanner:
             git_dirs = [*checkout.all_git_dirs(clone) for clone in clones]
             found.uncommitted |= self._uncommitted(claim, self._clones.checkouts(git_dirs))
         found.branches.update(branch.name for branch in report.branches or () if branch.is_work)
-        if claim.is_lockable:
-            found.unmerged.update(file.version.path for file in report.files)
 
 
 def _add_checkouts(watched: WatchedClaim, roots: Iterable[str]) -> None:
@@ -285,12 +241,7 @@ def _add_checkouts(watched: WatchedClaim, roots: Iterable[str]) -> None:
 
 
 def _add_queued_work(watched: WatchedClaim) -> None:
-    """Move the queued changes of lockable files, and the queued pushes, into the work of their clones."""
-    while watched.new_lockable_work:
-        new_work = watched.new_lockable_work.pop(0)
-        (git_dir,) = new_work.git_dirs
-        tracking.include(watched.work_in(checkout.shared(git_dir)), new_work)
-        watched.invalidate_scan()
+    """Move the queued pushes into the work of their clones."""
     while watched.new_pushes:
         pushes = watched.new_pushes.pop(0)
         watched.work_in(pushes.common_dir).pushes.update(pushes.by_branch)

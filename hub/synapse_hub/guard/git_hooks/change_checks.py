@@ -14,6 +14,7 @@ from functools import partial
 from synapse_git.base import processes, repo_paths
 from synapse_git.base.bounded import trim
 from synapse_git.history.storage import landing_journal
+from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.checkouts.changed_paths import in_tree
@@ -34,6 +35,7 @@ from synapse_hub.guard.rules.model.facts import Finding, GitChange, Question
 from synapse_hub.guard.rules.wording import git_changes
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.lockable.reconciler import Reconciler
 from synapse_hub.shell.model.effects import CommitOptions
 
 # Maximum Git processes for which the overridden paths are remembered, so that each override is logged once.
@@ -52,6 +54,7 @@ class ChangeChecks:
     _objectors: Sequence[Objector]
     _log: GuardLog
     _sweeps: RefusedSweeps
+    _lockable: Reconciler
 
     def __post_init__(self) -> None:
         self.resets = ResetReverts()
@@ -70,6 +73,9 @@ class ChangeChecks:
         """Collect the objections to a commit. `Staged` explains ``root``, ``options`` and ``reverted``."""
         env = proposed_change.index_env(hook, here)
         change = proposed_change.of_commit(hook, author, here, env)
+        # Taking a change of a lockable file back out of a branch does its holder no harm.
+        returning = self._lockable.returning(here, git.Access(env), change.edited)
+        change = change._replace(as_picked=change.as_picked | returning)
         # "Strays" are linked worktrees and symlinks that an agent's commit adds by accident.
         if strays := stray_check.find(hook, change, env):
             return Inspection(change, [Finding("this commit", strays)])

@@ -24,11 +24,11 @@ from synapse_git.views import open_requests
 from synapse_hub.core import notices
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.refusals import Rejected
+from synapse_hub.event_loop import EventLoop
 from synapse_hub.guard.handovers.handoffs import Handoffs
 from synapse_hub.guard.sessions import mail_delivery
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.sessions.takeover_consent import TakeoverConsent
-from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.service.services import Services
 from synapse_hub.watch.histories import Histories
 

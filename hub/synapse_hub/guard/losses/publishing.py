@@ -20,12 +20,12 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GITLINK
 from synapse_git.repo.project_hooks import LONGEST_HOOKS_S
 from synapse_hub.core.foreign_edits import SeenChange
+from synapse_hub.event_loop import EventLoop
 from synapse_hub.guard.claims import inheritance
 from synapse_hub.guard.claims.line_claims import LineClaims
 from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.guard.losses.approved_changes import ApprovedCalls, is_approved
 from synapse_hub.guard.losses.loss_reports import LossReports
-from synapse_hub.guard.transport.event_loop import EventLoop
 from synapse_hub.service import claimed_files
 from synapse_hub.service.services import Services
 from synapse_hub.watch.repository_history import RepositoryHistory

@@ -15,7 +15,6 @@ import msgspec
 
 from synapse_git.agents import agent_names
 from synapse_git.base import hub_process, texts
-from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.repo_paths import covers, from_bytes, from_wire, show, to_wire, upwards
 from synapse_git.changes.uncommitted.summary import Summary
 from synapse_git.history.lines.writers import YOU
@@ -243,7 +242,7 @@ class Places:
             end.append(", or until merged")
         has_status = claim.status != "claimed"
         if not texts.is_chosen(claim.task_id) and not has_status and not claim.process:
-            return ["until ", *end] if claim.kind is ClaimKind.EXPLICIT else []
+            return ["until ", *end] if claim.kind.is_lasting else []
         name = texts.task(claim.task_id).removeprefix("task ")
         if has_status:
             name += f" ({texts.safe(claim.status)})"

@@ -14,7 +14,6 @@ import msgspec
 
 from synapse_git.agents import agent_names
 from synapse_git.base import texts
-from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.protocol.items import Item, ListedItem
 from synapse_git.protocol.machines import RemoteMachine
@@ -263,4 +262,4 @@ class Overview:
     def _granted_elsewhere(self) -> Iterator[Claim]:
         """Yield the claims that other hubs have granted: all of this machine's, and the colleagues' explicit ones."""
         yield from (claim for _, claim in self._services.leases.own(self._hub.now()))
-        yield from (claim for claim in colleagues_claims.reported(self._services) if claim.kind is ClaimKind.EXPLICIT)
+        yield from (claim for claim in colleagues_claims.reported(self._services) if claim.kind.is_lasting)

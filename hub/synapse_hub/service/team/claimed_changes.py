@@ -4,7 +4,6 @@ from typing import Any
 
 import msgspec
 
-from synapse_git.base.claim_kinds import ClaimKind
 from synapse_hub.core.refusals import BlockingClaim
 from synapse_hub.service.services import Services
 
@@ -14,5 +13,5 @@ def claims_to_check(services: Services, namespace: str) -> list[dict[str, Any]]:
     return [
         BlockingClaim(claim).document() | {"granted_at": claim.granted_at, "report": msgspec.to_builtins(claim.report)}
         for claim in services.claims.of_all_machines(namespace)
-        if claim.kind is ClaimKind.EXPLICIT and not claim.merged
+        if claim.kind.is_lasting and not claim.merged
     ]

@@ -22,6 +22,11 @@ async def catch_up(services: Services, namespace: str) -> Refusal | None:
     """Wait until this hub knows the team's claims as they are now. Return the reason if it cannot."""
     await services.peer_feeds.wait_for_feeds(namespace)
     await services.merges.catch_up(namespace)
+    return await wait_for_claims(services, namespace)
+
+
+async def wait_for_claims(services: Services, namespace: str) -> Refusal | None:
+    """Do as `catch_up` does, but without first ending the claims whose merge has just been fetched."""
     ownership = services.team.resolve(namespace)
     if ownership.refusal:
         return ownership.refusal

@@ -105,7 +105,7 @@ async def _move_claim(services: Services, claim: Claim, entry: RegisterWorktree,
 
 
 async def _tell_of_leaving(services: Services, claim: Claim) -> None:
-    if claim.kind is ClaimKind.EXPLICIT:
+    if claim.kind.is_lasting:
         text = (
             f"the repository of task {claim.task_id} no longer belongs to {claim.namespace}, "
             "so that team does not see your claim any more. See: synapse-git team status"

@@ -30,23 +30,22 @@ class TeamVersionsBody(Body, frozen=True, kw_only=True):
     merged: tuple[MergedVersion, ...] = ()
 
 
-async def exchange(services: Services, body: TeamVersionsBody) -> list[MergedVersion]:
-    """Send ``body`` to the owner, and return the versions that it asks for. Return none if no answer comes in time."""
+async def exchange(services: Services, body: TeamVersionsBody) -> list[MergedVersion] | None:
+    """Send ``body`` to the owner, and return the versions that it asks for. Return None if no answer comes in time."""
     remote_owner = services.team.resolve(body.namespace).remote_owner
     if not remote_owner:
         return await answer(services, body)
     # An agent's edit waits for the answer, so do not ask again after a timeout until the owner is back.
     contact = services.forwarder.contact
     if contact.outage(remote_owner):
-        return []
+        return None
     request = msgspec.json.encode(replace(body, paths=repo_paths.paths_to_wire(body.paths)))
     timeout_s = OWNER_VERDICT_DEADLINE_SECONDS * deadlines.FACTOR
     try:
         reply = await contact.post(remote_owner, ROUTE, JSON, request, timeout_s)
-        # A refusal has no versions.
-        return msgspec.convert(reply.document.get("versions", []), list[MergedVersion])
+        return None if reply.reason else msgspec.convert(reply.document.get("versions", []), list[MergedVersion])
     except Unreachable, msgspec.ValidationError:
-        return []
+        return None
 
 
 async def answer(services: Services, body: TeamVersionsBody) -> list[MergedVersion]:
