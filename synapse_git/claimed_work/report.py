@@ -3,7 +3,8 @@
 Ana reserves a file with ``claim``, and pushes a branch that changes it. Other machines must let her change into main,
 and refuse anybody else's. So her hub (the background server) attaches a report to the claim, which names her branches
 and her versions of the claimed files. `recognition` compares a push with the report, and `arrival` uses the report to
-prove that her work is merged. A report says nothing about the content of work that she has not begun to push.
+prove that her work is merged. A report says nothing about the content of work that she has not begun to push,
+except that a lockable claim's report has the ids of all her versions.
 """
 
 import re
@@ -63,6 +64,20 @@ class ReportedBranch(msgspec.Struct, frozen=True, gc=False):
     is_work: bool = True
 
 
+class FileLine(msgspec.Struct, frozen=True, gc=False):
+    """The holder's `versions` of a lockable file, and the unmerged versions that they build on.
+
+    A colleague whose change builds on all of her versions takes the file over.
+    """
+
+    path: WirePath
+    versions: tuple[str, ...]
+    builds_on: tuple[str, ...] = ()
+
+    def __hash__(self) -> int:
+        return hash((from_wire(self.path), self.versions, self.builds_on))
+
+
 class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """The holder's "work": the commits under a claim's paths whose merge the claim waits for.
 
@@ -78,6 +93,7 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             for all pushed work, or the claim was handed to another agent while it had further work.
         further_files: those ``files`` that have further work, or None if that is not known file by file. Only a claim
             on files with Git's ``lockable`` attribute has this, since its files are released one by one.
+        lines: for such a claim, the files that may be taken over.
     """
 
     base: str = ""
@@ -88,6 +104,7 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     other_files: tuple[ReportedFile, ...] = ()
     is_incomplete: bool = False
     further_files: tuple[ReportedFile, ...] | None = None
+    lines: tuple[FileLine, ...] = ()
 
     @property
     def all_files(self) -> tuple[ReportedFile, ...]:
@@ -111,6 +128,23 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             return set()
         return {file.version.path for file in self.files} - {file.version.path for file in self.further_files}
 
+    def joined(self, other: WorkReport) -> WorkReport:
+        """Return this report, with the files of ``other`` added. Its branches are not trusted for those here."""
+        report = self if self.base else replace(self, base=other.base, base_commit=other.base_commit)
+        replaced = {from_wire(line.path) for line in other.lines}
+        lines = [line for line in self.lines if from_wire(line.path) not in replaced]
+        # Only files for the same base can prove a merge.
+        is_provable = other.further_files is not None and other.base == report.base
+        further = (other.further_files or ()) if is_provable else other.files
+        return replace(
+            report,
+            files=self.files + other.files,
+            other_files=self.other_files + other.other_files,
+            has_further_work=True,
+            further_files=(self.files if self.further_files is None else self.further_files) + further,
+            lines=(*lines, *other.lines),
+        )
+
     def fits(self) -> bool:
         """Return true if the report is within the limits on its size."""
         return len(self.all_files) <= MAX_REPORTED_FILES and len(msgspec.json.encode(self)) <= MAX_REPORT_BYTES
@@ -123,7 +157,9 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         """
         if self.fits():
             return self
-        report = replace(self, other_files=(), further_files=None)
+        report = replace(self, other_files=())
+        if not report.fits():
+            report = replace(report, further_files=None, lines=())
         while not report.fits():
             if report.files:
                 half = report.files[: len(report.files) // 2]
@@ -141,6 +177,6 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         """Return true if the report `fits`, and other machines can safely pass its fields to Git."""
         has_valid_base = self.base.isprintable() and not self.base.startswith("-")
         commits = [self.base_commit, *(branch.commit for branch in self.branches or ())]
-        files = (*self.all_files, *(self.further_files or ()))
+        files = (*self.all_files, *(self.further_files or ()), *(ReportedFile(line.path) for line in self.lines))
         has_valid_ids = all(map(_OID.fullmatch, commits)) and all(file.is_valid() for file in files)
         return has_valid_base and has_valid_ids and self.fits()

@@ -14,9 +14,11 @@ from synapse_hub.core.expiring_map import ExpiringMap, near
 
 KEPT_S = 30 * 86_400.0
 MAX_FILES = 100_000
+MAX_REPLACED = 256
 
 # Other machines pass these ids to Git as arguments.
 _ObjectId = Annotated[str, msgspec.Meta(pattern=r"\A([0-9a-f]{40}|[0-9a-f]{64})?\Z")]
+_VersionId = Annotated[str, msgspec.Meta(max_length=80)]
 
 
 class MergedVersion(msgspec.Struct, frozen=True, gc=False):
@@ -27,6 +29,7 @@ class MergedVersion(msgspec.Struct, frozen=True, gc=False):
         path: in its real case, and relative to the outermost superproject.
         commit: the last commit of ``base`` that has changed the file.
         oid: the file's object id, or '' if the commit has deleted it.
+        replaced: the `claimed_work.versions` that merged versions of the file have overwritten, oldest first.
         at: when the version was recorded, in seconds by the hub's clock for leases.
     """
 
@@ -36,6 +39,7 @@ class MergedVersion(msgspec.Struct, frozen=True, gc=False):
     commit: _ObjectId
     oid: _ObjectId
     at: float = 0.0
+    replaced: Annotated[tuple[_VersionId, ...], msgspec.Meta(max_length=MAX_REPLACED)] = ()
 
 
 # The key is (namespace, base, path). The path is escaped by `show`, since a snapshot can store only valid UTF-8.
@@ -46,7 +50,11 @@ def added(known: MergedVersions, versions: Iterable[MergedVersion]) -> MergedVer
     """Return ``known`` with ``versions`` in place of earlier ones of their files. If it is full, drop the oldest."""
     for version in versions:
         key = version.namespace, version.base, show(from_wire(version.path))
-        known = known.put(key, version.at, version, keep_s=KEPT_S, capacity=MAX_FILES)
+        before = known.get(key)
+        replaced = tuple(dict.fromkeys([*(before[1].replaced if before else ()), *version.replaced]))[-MAX_REPLACED:]
+        known = known.put(
+            key, version.at, msgspec.structs.replace(version, replaced=replaced), keep_s=KEPT_S, capacity=MAX_FILES
+        )
     return known
 
 

@@ -7,7 +7,7 @@ import posixpath
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from synapse_git.base import repo_paths, texts
+from synapse_git.base import path_lists, repo_paths, texts
 from synapse_git.protocol.alerts import Alert, AlertCause
 from synapse_hub.core.claim import machine_of
 from synapse_hub.lockable.changes import ChangesByPath, ClaimPath, ClaimsByPath, ClonePlace, UnmergedChange, Where
@@ -103,6 +103,12 @@ def describe(place: ClonePlace) -> str:
     return f"in {repo_paths.show(place.root)}"
 
 
+def describe_absent(holder: str, paths: Sequence[str]) -> str:
+    """Say that files were taken over from a holder who is not connected."""
+    files = path_lists.few(paths)
+    return f"{texts.safe(holder)} may have changed {files} further, since that machine is not connected"
+
+
 def _is_at_hand(change: UnmergedChange, of_file: Sequence[UnmergedChange]) -> bool:
     """Return false for a change that is set aside, or is only the pushed copy of a branch that has changed since."""
     place = change.place
@@ -115,9 +121,13 @@ def _is_at_hand(change: UnmergedChange, of_file: Sequence[UnmergedChange]) -> bo
 
 def _held(made: ChangesByPath, changed: Iterable[FileAtRisk], known: ProjectClaims) -> Iterator[Alert]:
     colleagues = ClaimsByPath(claim for claim in known.claims if machine_of(claim.owner) and not claim.revoked)
+    proved = {claim.key: set(known.proved_of(claim)) for claim in known.claims}
     for file in (*(FileAtRisk.of(changes[0]) for changes in made.values()), *changed):
+        versions = {*change.versions for change in made.get(file.path, ())}
         for claim in colleagues.on(file.path):
-            if file.path not in known.proved.get(claim.key, ()):
+            line = claim.line_of(file.path)
+            goes_on_from_ours = line is not None and bool(versions) and versions <= set(line.builds_on)
+            if file.path not in proved[claim.key] and not goes_on_from_ours:
                 send = f"synapse-git send --to {texts.shell(claim.owner)} TEXT"
                 advice = f"Your commit will be refused, so ask first: {send}"
                 yield file.alert(AlertCause.HELD, f"claimed by {texts.safe(claim.owner)}", advice)

@@ -104,7 +104,8 @@ class UnmergedChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tr
     Attributes:
         file: the file as the place has it, with Git's path.
         versions: those of its `claimed_work.versions` that were made on this machine.
-        includes: all versions and blobs that the change has, or builds on.
+        made_on: the unmerged versions and blobs that were in the history of HEAD when its versions were made.
+        includes: those, and all versions and blobs that it has, or starts from.
         made_at: the Unix time of its newest version.
         is_outdated: the base has a version that the change does not build on.
         is_mixed: somebody else has changed the file further.
@@ -115,6 +116,7 @@ class UnmergedChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tr
     file: ReportedFile
     place: ClonePlace
     versions: frozenset[str]
+    made_on: frozenset[str] = frozenset()
     includes: frozenset[str]
     made_at: float
     is_outdated: bool = False

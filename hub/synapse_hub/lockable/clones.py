@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Collection, Iterator
 from typing import NamedTuple
 
+from synapse_git.base import layout
 from synapse_git.base.errors import SynapseError
 from synapse_git.repo import checkout, checkout_ids, lockable_files, settings, unused_worktrees
 from synapse_git.repo.checkout import Checkout
@@ -112,9 +113,8 @@ class ProjectClones:
             self._ledger.clones[key] = CloneLedger(repository, registered.joined_at(repository))
         stored, clone = self._ledger.clones[key], self.by_key.get(key)
         stored.repository = repository
-        if not clone or clone.ledger is not stored or clone.here.common_dir != here.common_dir:
-            return Clone(here, stored, self._open_checkout)
-        return clone
+        is_same = clone and (clone.here.root, clone.here.settings) == (here.root, here.settings)
+        return clone if clone and is_same and clone.ledger is stored else Clone(here, stored, self._open_checkout)
 
     def _keep_or_forget(self, key: str, stored: CloneLedger) -> None:
         """Deal with a clone that was not observed. One that cannot be seen is not gone: its disk may be unplugged."""
@@ -148,9 +148,11 @@ def _key(here: Checkout) -> str:
 
 def _is_there(key: str, repository: str) -> bool:
     """Return true if the clone with this key is still at its place, and has a checkout."""
-    if not os.path.isdir(repository) or not key.startswith(f"{checkout_ids.lookup(repository, 'repository')} "):
+    git_dirs = checkout.all_git_dirs(repository) if os.path.isdir(repository) else []
+    if all(checkout.work_tree(git_dir, os.environ) == git_dir for git_dir in git_dirs):
         return False
-    return any(checkout.work_tree(git_dir, os.environ) != git_dir for git_dir in checkout.all_git_dirs(repository))
+    # `uninstall` removes the clone's id too.
+    return not layout.has_guard(repository) or key.startswith(f"{checkout_ids.lookup(repository, 'repository')} ")
 
 
 def _is_used_on_remote(repository: str, roots: Collection[str]) -> bool:

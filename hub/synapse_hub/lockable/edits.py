@@ -12,7 +12,18 @@ from itertools import batched
 from typing import NamedTuple
 
 from synapse_git.base import digests, files, os_paths
-from synapse_git.repo import blob_patches, clean_filters, git, git_objects, lfs, lockable_files, refs, uncommitted
+from synapse_git.repo import (
+    blob_patches,
+    clean_filters,
+    git,
+    git_objects,
+    left_markers,
+    lfs,
+    lockable_files,
+    operations,
+    refs,
+    uncommitted,
+)
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.file_versions import FileVersion
 from synapse_hub.lockable import attributes
@@ -186,6 +197,15 @@ class Edits:
 def staged(repository: git.Access, since: str = "HEAD") -> dict[str, tuple[FileVersion, FileVersion]]:
     """Return each file in which the index differs from a commit: as the commit has it, and as the index has it."""
     return _differences(repository, "diff-index", "--cached", "--ita-invisible-in-index", since, "--")
+
+
+def merged_by_git(here: Checkout, index: git.Access, paths: set[str]) -> set[str]:
+    """Return the ``paths`` that an unfinished merge, rebase or cherry-pick has staged without a conflict."""
+    if not paths or not (operations.merged_heads(here.git_dir) or operations.picked_commit(here.git_dir)):
+        return set()
+    # Somebody may have edited a file since. Only Git 2.38 and later keep their own result to compare with.
+    result = refs.pseudo_ref(here.git_dir, "AUTO_MERGE")
+    return paths.difference(left_markers.conflicts(here.root), staged(index, since=result) if result else ())
 
 
 def _differences(repository: git.Access, verb: str, *arguments: str) -> dict[str, tuple[FileVersion, FileVersion]]:

@@ -46,8 +46,13 @@ def between(before: Iterable[Claim], after: Iterable[Claim], protected: Versions
     return ends
 
 
-def explained(end: ClaimEnd, messages: Iterable[MessageSent]) -> ClaimEnd:
-    """Fill in the cause of an end from the hub's messages to the holder."""
+def explained(ends: Sequence[ClaimEnd], messages: Sequence[MessageSent]) -> list[ClaimEnd]:
+    """Fill in the causes from the hub's messages to the holders. A message is about its task's latest end."""
+    latest = {end.claim.key: end for end in ends}
+    return [_explained(end, messages) if end is latest[end.claim.key] else end for end in ends]
+
+
+def _explained(end: ClaimEnd, messages: Iterable[MessageSent]) -> ClaimEnd:
     if end.notice or end.cause not in (EndCause.UNKNOWN, EndCause.EXPIRED):
         return end
     by_cause = {notices.cause_of_end(one, end.claim): one for one in messages if one.to == end.claim.owner}

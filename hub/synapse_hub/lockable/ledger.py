@@ -1,6 +1,8 @@
 """Store what a machine must remember of a project, because Git and the team's owner cannot tell it later."""
 
 import os
+import time
+from collections.abc import Collection
 from contextlib import suppress
 
 import msgspec
@@ -76,10 +78,14 @@ class ClaimEnd(msgspec.Struct, frozen=True):
 
 
 class Replaced(msgspec.Struct, frozen=True):
-    """The versions of a file that a merged version has overwritten, and the Unix time of that merge."""
+    """The ``versions`` of a file that were overwritten by a merge ``at`` a Unix time.
 
-    versions: frozenset[str]
-    at: float
+    ``unreported_base`` is the branch that has received the merge, until the team's owner knows these versions.
+    """
+
+    versions: frozenset[str] = frozenset()
+    at: float = 0.0
+    unreported_base: str = ""
 
 
 class Ledger(msgspec.Struct):
@@ -102,6 +108,12 @@ class Ledger(msgspec.Struct):
     replaced: dict[ClaimPath, Replaced] = {}
     merged: set[ClaimPath] = set()
     inherited: set[ClaimPath] = set()
+
+    def note_replaced(self, path: ClaimPath, versions: Collection[str], unreported_base: str = "") -> None:
+        earlier = self.replaced.get(path, Replaced())
+        if not earlier.versions.issuperset(versions):
+            base = unreported_base or earlier.unreported_base
+            self.replaced[path] = Replaced(earlier.versions.union(versions), time.time(), base)
 
 
 def load(state: str, namespace: str) -> Ledger:

@@ -37,18 +37,26 @@ class Save(NamedTuple):
     is_committed: bool = False
 
 
+class MergedFile(NamedTuple):
+    """A file of which the branch ``base`` has received a version, and the versions that this has ``overwritten``."""
+
+    path: str
+    base: str
+    overwritten: frozenset[str]
+
+
 class MadeVersions:
     """Compares files with their merge bases, and keeps ``made`` up to date.
 
     Attributes:
-        merged: the files of which a version was found merged, each with the versions that this has overwritten.
+        merged: the files of which a version was found merged.
     """
 
     def __init__(
         self, made: dict[str, dict[str, Made]], refs: CloneRefs, objects: GitObjects, known: VersionCache
     ) -> None:
         self.made = made
-        self.merged = defaultdict[str, set[str]](set)
+        self.merged: list[MergedFile] = []
         self.versions = known
         self._refs = refs
         self._objects = objects
@@ -79,7 +87,7 @@ class MadeVersions:
         for change in changes:
             rows = self.made.get(change.after.path, {})
             its_versions = self.versions.of(change)
-            found |= {change.before.oid, change.after.oid, *its_versions}
+            found |= its_versions and {change.after.oid, *its_versions}
             found.update(*(rows[version].builds_on for version in its_versions & rows.keys()))
         return found
 
@@ -117,7 +125,7 @@ class MadeVersions:
         self.load_received((row.bases, Since(row.fork, path)) for path, _, row in rows)
         for path, version, row in rows:
             if not self.unmerged([version], row.blob, row.bases, Since(row.fork, path)):
-                self.merged[path] |= row.replaces
+                self._note_merged(path, row.bases, row.replaces)
                 del self.made[path][version]
 
     def drop_gone(self, existing: Collection[tuple[str, str]]) -> None:
@@ -142,15 +150,18 @@ class MadeVersions:
         if not new:
             return
         net = self.net(start, save.file)
-        builds_on = self.includes(self.line(start, save.follows, path)) | {net.before.oid}
+        builds_on = self.includes(self.line(start, save.follows, path))
         overwritten = builds_on - self.versions.of(net) - {net.before.oid, net.after.oid}
         unmerged = self.unmerged(new, save.file.oid, start.bases, Since(start.fork, path))
         if save.is_committed and unmerged != new and overwritten:
-            self.merged[path] |= overwritten
+            self._note_merged(path, start.bases, overwritten)
         at = min(save.at, time.time())
         row = Made(at, save.file.oid, start.bases, start.fork, frozenset(builds_on), frozenset(overwritten))
         if unmerged:
             self.made.setdefault(path, {}).update(dict.fromkeys(unmerged, replace(row, is_committed=save.is_committed)))
+
+    def _note_merged(self, path: str, bases: Sequence[str], overwritten: Collection[str]) -> None:
+        self.merged.append(MergedFile(path, self._refs.base(bases[0]).name, frozenset(overwritten)))
 
     def _followed(self, save: Save) -> list[Change]:
         return [self.net_in(save.start, commit, save.file.path) for commit in save.follows]

@@ -40,7 +40,7 @@ from synapse_hub.lockable.changes import (
 )
 from synapse_hub.lockable.edits import Edits, GitIsWriting, UncommittedFile
 from synapse_hub.lockable.ledger import CloneLedger
-from synapse_hub.lockable.making import MadeVersions, Save
+from synapse_hub.lockable.making import MadeVersions, MergedFile, Save
 
 
 class Hints(NamedTuple):
@@ -95,15 +95,14 @@ class Clone:
 
     Attributes:
         refs: the refs as they were last read.
-        merged: the files of which a version was found merged, with the versions that it has overwritten. The caller
-            takes them out.
+        merged: the files of which a version was found merged. The caller takes them out.
     """
 
     def __init__(self, here: Checkout, ledger: CloneLedger, open_checkout: Callable[[str], Checkout]) -> None:
         self.here = here
         self.ledger = ledger
         self.refs: CloneRefs | None = None
-        self.merged: dict[ClaimPath, set[str]] = {}
+        self.merged: list[MergedFile] = []
         self._open_checkout = open_checkout
         self._objects = GitObjects(here.common_dir)
         self._diffs = Diffs(here.common_dir)
@@ -182,10 +181,11 @@ class Clone:
         with closing(self._objects):
             for path in paths:
                 file = made.file_in(start.commit, path)
-                includes = made.includes([made.net(start, file), *made.line(start, (start.commit,), path)])
-                includes.update(*(one.includes for one in self._changes_in(git_dir) if one.file.version.path == path))
+                made_on = made.includes([made.net(start, file), *made.line(start, (start.commit,), path)])
+                saved = [one.includes for one in self._changes_in(git_dir) if one.file.version.path == path]
+                includes = made_on.union(*saved)
                 change = self._change(made, _Candidate(Save(start, file, (), at), place, True), includes)
-                planned.append(replace(change, versions=frozenset({f"announced {at}"}), made_at=at))
+                planned.append(replace(change, versions=frozenset({f"{at}"}), made_on=frozenset(made_on), made_at=at))
         return planned
 
     # ---- one look at the clone ----
@@ -209,8 +209,7 @@ class Clone:
                 made.learn([one.save for one in stashed if one.save.follows and self._counts(one.save)])
                 self._committed = _Read(stamp, self._changes(made, [*stashed, *self._on_tips(self.refs)]))
         finally:
-            for path, overwritten in made.merged.items():
-                self.merged.setdefault(claim_path(self.here, path), set()).update(overwritten)
+            self.merged += made.merged
         return [*self._committed.changes, *[*read.changes for read in self._uncommitted.values()]]
 
     def _read_refs(self) -> CloneRefs:
@@ -413,15 +412,19 @@ class Clone:
             if ours := made.unmerged(ours, file.oid, start.bases, Since(start.fork, file.path)):
                 net = made.net(start, file)
                 change = self._change(made, candidate, made.includes([net]))
-                is_mixed = not made.versions.of(net) <= {*rows, *[*rows[version].builds_on for version in ours]}
+                made_on = frozenset(*rows[version].builds_on for version in ours)
+                is_mixed = not made.versions.of(net) <= made_on | rows.keys()
                 made_at = max(rows[version].at for version in ours)
-                changes.append(replace(change, versions=frozenset(ours), made_at=made_at, is_mixed=is_mixed))
+                changes.append(
+                    replace(change, versions=frozenset(ours), made_on=made_on, made_at=made_at, is_mixed=is_mixed)
+                )
         return changes
 
     def _change(self, made: MadeVersions, candidate: _Candidate, includes: set[str]) -> UnmergedChange:
         """Describe a change, without its own versions."""
         start, file = candidate.save.start, candidate.save.file
         on_base = _on_base(made, candidate.save)
+        includes = includes | {on_base.before.oid, file.oid}
         digest = made.versions.digest(made.net(start, file))
         return UnmergedChange(
             path=claim_path(self.here, file.path),

@@ -14,16 +14,16 @@ from typing import NamedTuple
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths
 from synapse_git.base.constants import HUB_AGENT, NAMES_TREE, OWNER_VERDICT_DEADLINE_SECONDS
-from synapse_hub.core.claim import Claim
-from synapse_hub.core.commands import TakeClaim
-from synapse_hub.core.events import MessageSent
+from synapse_hub.core.claim import Claim, machine_of
+from synapse_hub.core.commands import TakeClaim, TakeOver
+from synapse_hub.core.events import MessageSent, made_from
 from synapse_hub.core.merged_versions import MergedVersion
 from synapse_hub.event_loop import EventLoop
-from synapse_hub.lockable.plan import FreeFiles, ReportFiles, TakeFiles
+from synapse_hub.lockable.plan import DropFiles, FreeFiles, ReportFiles, TakeFiles
 from synapse_hub.service.callers import of_user
 from synapse_hub.service.services import Services
 from synapse_hub.service.team import claim_work, owner_sync
-from synapse_hub.service.team.version_exchange import TeamVersionsBody, exchange
+from synapse_hub.service.team.version_exchange import TeamVersions, TeamVersionsBody, exchange
 
 _TTL_S = 7 * 86_400.0
 _POLL_S = 0.005
@@ -32,13 +32,15 @@ _POLL_S = 0.005
 class OwnersWord(NamedTuple):
     """A project's ``claims``, and the hub's ``messages`` to the holders on this machine up to the event ``seq``.
 
-    If the owner is silent, the claims are the last known ones, and ``is_current`` is false.
+    ``owners_seq`` is the number of the owner's last event. If the owner is silent, the claims are the last known ones,
+    and ``is_current`` is false.
     """
 
     claims: list[Claim]
     is_current: bool
     messages: list[MessageSent]
     seq: int
+    owners_seq: int
 
 
 @dataclass(eq=False)
@@ -66,7 +68,10 @@ class ProjectOwner:
             # Nothing is awaited from here on, so the messages explain each claim that is gone.
             claims, state = self.claims(), self._services.hub.state
             mail = [one for holder in holders for one in state.mail.box(holder) if one.seq > after_seq]
-            return OwnersWord(claims, is_current, [one.sent for one in mail if one.sent.sender == HUB_AGENT], state.seq)
+            messages = [one.sent for one in mail if one.sent.sender == HUB_AGENT]
+            owner = self._services.team.resolve(self._namespace).remote_owner
+            owners_seq = self._services.leases.of(owner).seq if owner else state.seq
+            return OwnersWord(claims, is_current, messages, state.seq, owners_seq)
 
         return self._loop.wait(read())
 
@@ -104,20 +109,31 @@ class ProjectOwner:
             origin=place.worktree,
             note=f"lockable, changed on {repo_paths.show(place.branch or 'HEAD')}",
         )
+        if step.lines:
+            command = made_from(command, TakeOver, lines=step.lines)
         return self._loop.wait(claim_work.take(self._services, command))
 
     def free(self, step: FreeFiles) -> str:
         send = claim_work.end_as_merged if step.is_merged else claim_work.give_up
         return self._loop.wait(send(self._services, step.claim, step.paths))
 
+    def drop(self, step: DropFiles) -> str:
+        return self._loop.wait(claim_work.drop_earlier(self._services, step.claim, step.part_epoch, step.paths))
+
     def report(self, step: ReportFiles) -> str:
         return self._loop.wait(claim_work.send_report(self._services, step.claim, step.report))
 
-    def merged_versions(self, base: str, paths: Collection[str]) -> list[MergedVersion] | None:
+    def merged_versions(self, base: str, paths: Collection[str]) -> TeamVersions | None:
         """Return the last merged version of those ``paths`` of which the owner knows one, or None without an answer."""
         question = TeamVersionsBody(namespace=self._namespace, base=base, paths=tuple(paths))
         return self._loop.wait(exchange(self._services, question))
 
-    def record(self, base: str, versions: Collection[MergedVersion]) -> None:
+    def away(self, holders: Collection[str]) -> list[str]:
+        """Return those ``holders`` whose machines are not connected to the owner."""
+        answer = self.merged_versions("", ()) if holders else None
+        return [holder for holder in holders if answer and machine_of(holder) in answer.away]
+
+    def record(self, base: str, versions: Collection[MergedVersion]) -> bool:
+        """Tell the owner of merged versions. Return false if it does not answer."""
         report = TeamVersionsBody(namespace=self._namespace, base=base, merged=tuple(versions))
-        self._loop.wait(exchange(self._services, report))
+        return self._loop.wait(exchange(self._services, report)) is not None

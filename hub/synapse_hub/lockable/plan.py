@@ -15,9 +15,9 @@ from msgspec.structs import replace
 from synapse_git.agents import agent_names
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.constants import MAX_DECLARED_PATHS
-from synapse_git.base.repo_paths import fold
-from synapse_git.claimed_work.report import WorkReport
-from synapse_hub.core.claim import Claim, TaskKey, machine_of
+from synapse_git.base.repo_paths import fold, from_wire
+from synapse_git.claimed_work.report import FileLine, WorkReport
+from synapse_hub.core.claim import Claim, machine_of
 from synapse_hub.lockable import ends, reports
 from synapse_hub.lockable.changes import (
     ChangesByPath,
@@ -42,7 +42,8 @@ class ProjectClaims(NamedTuple):
         clock_ahead_s: how far the wall clock is ahead of the clock of the claims' times.
         replaced: the versions that a merged version has overwritten.
         merged: the held files of which a version has been merged.
-        proved: for each claim, the files whose reported versions this machine has found in their base.
+        proved: the files whose reported versions this machine has found in their base. A key is the task and the epoch
+            of a claim, or of a part that another has taken over.
         undecided: the held files that must not be freed yet, since a clone that may have changed them was never read.
     """
 
@@ -51,8 +52,12 @@ class ProjectClaims(NamedTuple):
     ends: Sequence[ClaimEnd] = ()
     replaced: Mapping[ClaimPath, Collection[str]] = {}
     merged: Collection[ClaimPath] = ()
-    proved: Mapping[TaskKey, Collection[ClaimPath]] = {}
+    proved: Mapping[tuple[str, int], Collection[ClaimPath]] = {}
     undecided: Collection[ClaimPath] = ()
+
+    def proved_of(self, claim: Claim) -> tuple[ClaimPath, ...]:
+        proved = self.proved.get((claim.task_id, claim.epoch), ())
+        return tuple(path for path in listed_paths(claim) if path in proved) if proved else ()
 
     @property
     def own(self) -> list[Claim]:
@@ -67,11 +72,15 @@ class ProjectClaims(NamedTuple):
 
 
 class TakeFiles(NamedTuple):
-    """Add ``paths``, which were changed in ``place``, to the claim ``task_id``. That also renews the claim."""
+    """Add ``paths``, which were changed in ``place``, to the claim ``task_id``. That also renews the claim.
+
+    ``lines`` has those of them that are to be taken over from a colleague.
+    """
 
     task_id: str
     paths: tuple[ClaimPath, ...]
     place: ClonePlace
+    lines: tuple[FileLine, ...] = ()
 
 
 class FreeFiles(NamedTuple):
@@ -86,8 +95,25 @@ class ReportFiles(NamedTuple):
     claim: Claim
     report: WorkReport
 
+    @property
+    def is_urgent(self) -> bool:
+        """Whether a file has a new version. Until the owner knows that, a colleague could take the file over."""
+        reported = {from_wire(line.path): line.versions for line in (self.claim.report or self.report).lines}
+        return any(
+            not set(line.versions) <= set(reported.get(from_wire(line.path), line.versions))
+            for line in self.report.lines
+        )
 
-type ClaimStep = TakeFiles | FreeFiles | ReportFiles
+
+class DropFiles(NamedTuple):
+    """Keep ``paths`` from returning to an earlier holder, whose part of ``claim`` has the epoch ``part_epoch``."""
+
+    claim: Claim
+    part_epoch: int
+    paths: tuple[ClaimPath, ...]
+
+
+type ClaimStep = TakeFiles | FreeFiles | ReportFiles | DropFiles
 
 
 class ClaimSteps(NamedTuple):
@@ -101,6 +127,7 @@ class ClaimSteps(NamedTuple):
     takes: list[TakeFiles]
     frees: list[FreeFiles]
     reports: list[ReportFiles]
+    drops: list[DropFiles]
 
 
 def live_changes(changes: Iterable[UnmergedChange], known: ProjectClaims) -> ChangesByPath:
@@ -122,10 +149,10 @@ def plan(live: ChangesByPath, known: ProjectClaims) -> ClaimSteps:
     for path, of_path in live.items():
         by_folded.setdefault(ClaimPath(fold(path)), []).extend(of_path)
 
-    steps = ClaimSteps([], [*_takes(live, known)], [], [])
+    steps = ClaimSteps([], [*_takes(live, known)], [], [], [*_drops(by_folded, known)])
     for claim in known.claims:
-        if machine_of(claim.owner) and not claim.revoked and known.proved.get(claim.key):
-            steps.proved.append(FreeFiles(claim, tuple(known.proved[claim.key]), is_merged=True))
+        if machine_of(claim.owner) and not claim.revoked and known.proved_of(claim):
+            steps.proved.append(FreeFiles(claim, known.proved_of(claim), is_merged=True))
     for claim in known.held:
         changes = {path: by_folded.get(ClaimPath(fold(path)), []) for path in listed_paths(claim)}
         steps.takes.extend(_renewal(claim, changes, known))
@@ -135,9 +162,9 @@ def plan(live: ChangesByPath, known: ProjectClaims) -> ClaimSteps:
         report = reports.of(changes)
         if report != claim.report:
             steps.reports.append(ReportFiles(claim, report))
-        elif known.proved.get(claim.key):
+        elif known.proved_of(claim):
             # The merge was fetched in another clone than the one with the change.
-            steps.proved.append(FreeFiles(claim, tuple(known.proved[claim.key]), is_merged=True))
+            steps.proved.append(FreeFiles(claim, known.proved_of(claim), is_merged=True))
     return steps
 
 
@@ -145,8 +172,11 @@ def _takes(live: ChangesByPath, known: ProjectClaims) -> Iterator[TakeFiles]:
     """Yield the requests for the files that nothing protects. Each branch of a clone has claims of its own."""
     claims = ClaimsByPath(known.claims)
     paths_by_name, places = defaultdict[str, list[ClaimPath]](list), dict[str, ClonePlace]()
+    lines: dict[ClaimPath, FileLine] = {}
     for path, changes in sorted(live.items()):
         on_path = [*claims.on(path)]
+        if not any(change.place.is_unseen for change in changes) and takes_over(changes, on_path):
+            on_path, lines[path] = [], reports.line(path, changes)
         for change in changes:
             # What cannot be read keeps its claim, but takes none.
             if not change.place.is_unseen and not any(_stands_in_the_way(claim, change) for claim in on_path):
@@ -161,10 +191,28 @@ def _takes(live: ChangesByPath, known: ProjectClaims) -> Iterator[TakeFiles]:
             task_id = ClaimKind.LOCKABLE.value + hashlib.sha256(f"{name} {number}".encode()).hexdigest()[:8]
             room = _room_in(by_task.get(task_id))
             if batch := paths[:room]:
-                yield TakeFiles(task_id, tuple(batch), places[name])
+                yield TakeFiles(
+                    task_id, tuple(batch), places[name], tuple(lines[path] for path in batch if path in lines)
+                )
             del paths[:room]
             if not paths:
                 break
+
+
+def takes_over(changes: Sequence[UnmergedChange], on_path: Iterable[Claim]) -> bool:
+    """Return true if a colleague holds a file, and its ``changes`` were made on all of her versions."""
+    made_on = {*change.made_on for change in changes}
+    of_others = [claim for claim in on_path if machine_of(claim.owner) or claim.revoked]
+    return bool(of_others) and all(claim.yields(changes[0].path, made_on) for claim in of_others)
+
+
+def _drops(by_folded: ChangesByPath, known: ProjectClaims) -> Iterator[DropFiles]:
+    """Yield the requests for the taken-over files whose earlier holder has nothing left to merge."""
+    for claim in known.claims:
+        for part in claim.earlier if not claim.revoked else ():
+            gone = [path for path in listed_paths(part) if fold(path) not in by_folded and path not in known.undecided]
+            if paths := known.proved_of(part) if machine_of(part.owner) else (*gone, *known.proved_of(part)):
+                yield DropFiles(claim, part.epoch, paths)
 
 
 def _stands_in_the_way(claim: Claim, change: UnmergedChange) -> bool:

@@ -7,7 +7,6 @@ import os
 import threading
 import time
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from contextlib import suppress
 from typing import Protocol
 
 import msgspec
@@ -15,22 +14,29 @@ from msgspec.structs import replace
 
 from synapse_git.agents import agent_names
 from synapse_git.base import os_paths
-from synapse_git.base.errors import CheckoutError
-from synapse_git.protocol.alerts import Alert, AlertCause
+from synapse_git.protocol.alerts import Alert
 from synapse_git.repo import checkout, unused_worktrees
 from synapse_git.repo.checkout import Checkout
-from synapse_git.repo.spelling import Spelling
 from synapse_hub.core.claim import Claim, TaskKey, machine_of
 from synapse_hub.core.notices import EndCause
 from synapse_hub.event_loop import EventLoop
-from synapse_hub.lockable import alerts, ends, ledger, merges, plan
-from synapse_hub.lockable.alerts import FileAtRisk, OwnersVersions
-from synapse_hub.lockable.changes import ChangesByPath, ClaimPath, ClaimsByPath, UnmergedChange, listed_paths
+from synapse_hub.lockable import alerts, ends, ledger, plan
+from synapse_hub.lockable.alerts import FileAtRisk
+from synapse_hub.lockable.changes import (
+    ChangesByPath,
+    ClaimPath,
+    ClaimsByPath,
+    UnmergedChange,
+    Where,
+    claim_path,
+    listed_paths,
+)
 from synapse_hub.lockable.clones import ProjectClones, ProjectWorktrees
-from synapse_hub.lockable.ledger import KEPT_S, Replaced
+from synapse_hub.lockable.ledger import KEPT_S
+from synapse_hub.lockable.merges import MergeRecord
 from synapse_hub.lockable.observing import Hints, Scope
 from synapse_hub.lockable.owner import OwnersWord, ProjectOwner
-from synapse_hub.lockable.plan import ClaimStep, FreeFiles, ProjectClaims, ReportFiles, TakeFiles
+from synapse_hub.lockable.plan import ClaimStep, DropFiles, FreeFiles, ProjectClaims, ReportFiles, TakeFiles
 from synapse_hub.service.scratch_worktrees import is_scratch
 from synapse_hub.service.services import Services
 from synapse_hub.service.team import colleagues_claims
@@ -59,6 +65,9 @@ class Surroundings(Protocol):
     def show(self, repositories: Collection[str], wanted: Sequence[Alert]) -> None:
         """Replace the alerts of these repositories, and notify the user of the new ones."""
 
+    def tell(self, repository: str, text: str) -> None:
+        """Show the user one urgent notification."""
+
 
 class ProjectReconciler:
     """The state that passes share. A thread that reads or changes the ledger holds ``lock``.
@@ -83,9 +92,7 @@ class ProjectReconciler:
         self._stored: object = None
         self.clones = ProjectClones(namespace, self.ledger, around.open_checkout)
         self._last_inputs: object = None
-        # The owner's record of merged versions, and what it was asked for. None until it has answered.
-        self._recorded: merges.VersionsOnBases | None = None
-        self._asked: object = None
+        self._merges = MergeRecord(self.owner, self.clones)
         # An older owner drops the fields of a report that it does not know, so its copy may never become equal.
         self._delivered: dict[TaskKey, ReportFiles] = {}
 
@@ -113,7 +120,7 @@ class ProjectReconciler:
             return not self.clones.problems
         self._last_inputs = None
         if hints.is_thorough:
-            self._asked = None
+            self._merges.forget_question()
         try:
             is_done = self._apply(word, on_protected)
         finally:
@@ -132,7 +139,7 @@ class ProjectReconciler:
         reported = [claim for claim in reported if claim.report and claim.report.files and not claim.revoked]
         if not reported:
             return False
-        is_known = all(claim in self.known.claims and not self.known.proved.get(claim.key) for claim in reported)
+        is_known = all(claim in self.known.claims and not self.known.proved_of(claim) for claim in reported)
         return not (is_known and self._last_inputs) or any(one.has_moved() for one in self.clones.by_key.values())
 
     def save(self) -> None:
@@ -159,12 +166,10 @@ class ProjectReconciler:
         scope = Scope(lost=lost, inherited=frozenset(stored.inherited))
         self.clones.observe(self.registered(), hints, scope, needs_all=bool(lost) or has_reports)
         for clone in self.clones.by_key.values():
-            while clone.merged:
-                path, overwritten = clone.merged.popitem()
-                stored.merged.add(path)
-                earlier = stored.replaced.get(path, Replaced(frozenset(), 0.0))
-                if not overwritten <= earlier.versions:
-                    stored.replaced[path] = Replaced(earlier.versions | overwritten, time.time())
+            for file in clone.merged:
+                stored.merged.add(path := claim_path(clone.here, file.path))
+                stored.note_replaced(path, file.overwritten, file.base)
+            clone.merged.clear()
 
     def _follow_ends(self, word: OwnersWord) -> None:
         """Find the claims of this machine that have ended since the last pass."""
@@ -175,7 +180,7 @@ class ProjectReconciler:
         own = [claim for claim in ProjectClaims(word.claims).own if has_lockable or claim.owner == person]
         own = [replace(claim.shifted(ahead_s), report=None, checkpoint=None) for claim in own]
         ended = ends.between(stored.claims, own, stored.protected, time.time())
-        stored.ends = [ends.explained(end, word.messages) for end in (*stored.ends, *ended)]
+        stored.ends = ends.explained([*stored.ends, *ended], word.messages)
         stored.claims, stored.seq = own, word.seq
 
     def _keep_watching(self) -> None:
@@ -194,7 +199,8 @@ class ProjectReconciler:
         of_clones = [(clone.changes, len(clone.made)) for clone in self.ledger.clones.values()]
         refs = [clone.refs for clone in self.clones.by_key.values()]
         users = self._users_files(word)
-        return word.claims, word.is_current, of_clones, refs, users, self._announced, [*self.ledger.ends]
+        question = self._merges.question(word)
+        return word.claims, word.is_current, question, of_clones, refs, users, self._announced, [*self.ledger.ends]
 
     def _users_files(self, word: OwnersWord) -> list[FileAtRisk]:
         may_alert = any(machine_of(claim.owner) for claim in word.claims) or self.ledger.ends
@@ -206,25 +212,27 @@ class ProjectReconciler:
         """Plan and send steps until none is left. Return false if one was refused, or had no answer."""
         refusals: dict[object, str] = {}
         is_protected = self.has_reported = False
+        has_told_all = not word.is_current or self._tell_of_replaced()
         for _ in range(_MAX_PLANS):
             self._update_known(word)
-            steps = plan.plan(self.live, self.known) if word.is_current else plan.ClaimSteps([], [], [], [])
-            urgent = _untried(steps.proved, refusals) or _untried(steps.takes, refusals)
+            steps = plan.plan(self.live, self.known) if word.is_current else plan.ClaimSteps([], [], [], [], [])
+            reports = [step for step in steps.reports if not self._was_delivered(step)]
+            urgent = _first_untried(refusals, steps.proved, steps.takes, [step for step in reports if step.is_urgent])
             if not urgent and not is_protected:
                 is_protected = True
                 over_limit = {*step.paths for step in steps.takes if refusals.get(step) == "QUOTA_EXCEEDED"}
                 self._show_alerts(word, over_limit)
                 on_protected()
-            reports = [step for step in steps.reports if not self._was_delivered(step)]
-            next_steps = urgent or _untried(steps.frees, refusals) or _untried(reports, refusals)
+            # An earlier holder's part is dropped first, so that no file returns to her for nothing.
+            next_steps = urgent or _first_untried(refusals, steps.drops, steps.frees, reports)
             if not next_steps:
                 self.has_reported = word.is_current and not reports
-                is_answered = self._asked is not None or not word.is_current
+                is_answered = has_told_all and (self._merges.is_answered or not word.is_current)
                 return is_answered and set(refusals.values()) <= {"QUOTA_EXCEEDED"}
             refused = {_key(step): reason for step in next_steps if (reason := self._send(step))}
             refusals |= refused
             # The answer to a request says nothing about other claims, so wait for the owner's feed.
-            if refused or any(map(_is_for_colleague, next_steps)):
+            if refused or any(map(_concerns_colleague, next_steps)):
                 self.owner.catch_up()
             word = self._hear()
             with self.lock:
@@ -233,10 +241,13 @@ class ProjectReconciler:
 
     def _update_known(self, word: OwnersWord) -> None:
         """Compute `live` and `known`, and drop what the ledger no longer needs."""
-        proved = {claim.key: self._proved(claim) for claim in word.claims if claim.is_lockable and not claim.revoked}
+        proved = self._merges.proved(word.claims)
+        replaced_by_owner = self._merges.ask(word)
         users_files = self._users_files(word)
         with self.lock:
             stored, changes, now = self.ledger, self.clones.changes(), time.time()
+            for path, versions in replaced_by_owner.items():
+                stored.note_replaced(path, versions)
             existing, own = _versions(changes), ProjectClaims(word.claims).own
             changed = existing.keys() | {file.path for file in users_files}
             stored.ends = ends.still_relevant(stored.ends, own, existing, changed, now)
@@ -259,19 +270,6 @@ class ProjectReconciler:
                 stored.protected = dict.fromkeys(held, frozenset[str]())
                 stored.protected |= {path: versions for path, versions in existing.items() if any(covering.on(path))}
 
-    def _proved(self, claim: Claim) -> list[ClaimPath]:
-        """Return the files of a claim whose merge one of the clones has fetched."""
-        if not claim.report or not claim.report.files:
-            return []
-        proved = set[ClaimPath]()
-        for clone in self.clones.by_key.values():
-            # A partial clone may lack the history.
-            with suppress(CheckoutError):
-                base = clone.refs.base(claim.report.base) if clone.refs and not clone.here.prefix else None
-                if base and base.name == claim.report.base:
-                    proved.update(merges.proved(claim, clone.here.common_dir, base.commit))
-        return sorted(proved)
-
     def _send(self, step: ClaimStep) -> str:
         match step:
             case TakeFiles():
@@ -279,13 +277,18 @@ class ProjectReconciler:
                 with self.lock:
                     self.ledger.protected |= _versions(*self.live.get(path, []) for path in step.paths)
                 holders = (claim.owner for claim in self.known.held if claim.task_id == step.task_id)
-                return self.owner.take(step, next(holders, agent_names.person()))
+                refusal = self.owner.take(step, next(holders, agent_names.person()))
+                if step.lines and not refusal:
+                    self._tell_of_absent_holders(step)
+                return refusal
+            case DropFiles():
+                return self.owner.drop(step)
             case FreeFiles():
                 if step.is_merged:
-                    self._record_merge(step)
+                    self._merges.record_freed(step, self.known.replaced)
                 refusal = self.owner.free(step)
                 part = narrowed(step.claim, set(step.paths))
-                if part and step.is_merged and not refusal and not _is_for_colleague(step):
+                if part and step.is_merged and not refusal and not machine_of(step.claim.owner):
                     self.note_end(part, EndCause.MERGED)
                 return refusal
             case ReportFiles():
@@ -294,37 +297,34 @@ class ProjectReconciler:
                     self._delivered[step.claim.key] = step
                 return refusal
 
+    def _tell_of_absent_holders(self, step: TakeFiles) -> None:
+        """Warn the user if she has taken a file over from a colleague whose latest changes the owner may lack."""
+        claims = ClaimsByPath(claim for claim in self.known.claims if machine_of(claim.owner))
+        saved = [path for path in step.paths if self.live[path][0].place.where is not Where.ANNOUNCED]
+        for holder in self.owner.away({claim.owner for path in saved for claim in claims.on(path)}):
+            paths = [path for path in saved if any(claim.owner == holder for claim in claims.on(path))]
+            self._around.tell(step.place.repository, alerts.describe_absent(holder, paths))
+
+    def _tell_of_replaced(self) -> bool:
+        """Tell the owner which versions this machine's merged ones have overwritten. Return false without an answer."""
+        unreported = {path: one for path, one in self.ledger.replaced.items() if one.unreported_base}
+        for base in {one.unreported_base for one in unreported.values()}:
+            of_base = {path: one.versions for path, one in unreported.items() if one.unreported_base == base}
+            if not self._merges.record(base, of_base):
+                return False
+        with self.lock:
+            self.ledger.replaced |= {path: replace(one, unreported_base="") for path, one in unreported.items()}
+        return True
+
     def _was_delivered(self, step: ReportFiles) -> bool:
         last = self._delivered.get(step.claim.key)
         return last is not None and (last.claim.epoch, last.report) == (step.claim.epoch, step.report)
-
-    def _record_merge(self, step: FreeFiles) -> None:
-        """Tell the owner the merged versions before the files are free, so that the next writer is warned."""
-        for clone in self.clones.by_key.values():
-            prefix = f"{clone.here.prefix}/" if clone.here.prefix else ""
-            in_real_case = Spelling(clone.here).all(step.paths)
-            paths = [path.removeprefix(prefix) for path in in_real_case if path.startswith(prefix)]
-            if paths and clone.refs and clone.refs.mainlines.main:
-                base = clone.refs.base(step.claim.report.base if step.claim.report else "")
-                with suppress(CheckoutError):
-                    merges.record(self.owner, clone.here, base.name, base.commit, paths)
 
     # ---- alerts ----
 
     def _show_alerts(self, word: OwnersWord, over_limit: Collection[ClaimPath]) -> None:
         repositories = self.repositories()
-        changes = [*of_path for of_path in self.live.values()]
-        keys = {merges.key_of(change) for change in changes}
-        # A version is recorded just before its file leaves a claim, and that changes the claim's epoch.
-        asked = keys, {(claim.key, claim.epoch) for claim in word.claims if claim.kind.is_lasting}
-        if asked != self._asked:
-            self._asked = None
-            if word.is_current and (recorded := merges.ask(self.owner, keys)) is not None:
-                self._recorded, self._asked = recorded, asked
-        shown = self._around.alerts(repositories) if self._recorded is None else []
-        unconfirmed = {(alert.repository, alert.path) for alert in shown if alert.cause is AlertCause.OUTDATED}
-        owners = OwnersVersions(merges.unfetched(changes, self._recorded or {}), unconfirmed)
-
+        owners = self._merges.owners_versions(self.live, self._around.alerts(repositories))
         users_files = self._users_files(word)
         with self.lock:
             under_lost = [*map(FileAtRisk.of, self.clones.changes())] if self.known.ends else []
@@ -344,9 +344,18 @@ def _key(step: ClaimStep) -> object:
     return step if isinstance(step, TakeFiles) else (step.claim.key, step.claim.epoch, step[1:])
 
 
-def _untried(steps: Sequence[ClaimStep], refusals: Mapping[object, str]) -> Sequence[ClaimStep]:
-    return [step for step in steps if _key(step) not in refusals] if refusals else steps
+def _first_untried(refusals: Mapping[object, str], *kinds: Sequence[ClaimStep]) -> Sequence[ClaimStep]:
+    """Return the steps of the first kind that has any which were not refused yet."""
+    untried = ([step for step in steps if not refusals or _key(step) not in refusals] for steps in kinds)
+    return next(filter(None, untried), [])
 
 
-def _is_for_colleague(step: ClaimStep) -> bool:
-    return isinstance(step, FreeFiles) and bool(machine_of(step.claim.owner))
+def _concerns_colleague(step: ClaimStep) -> bool:
+    """Return true if a step changes another machine's claim."""
+    match step:
+        case TakeFiles():
+            return bool(step.lines)
+        case FreeFiles():
+            return bool(machine_of(step.claim.owner) or step.claim.earlier)
+        case _:
+            return isinstance(step, DropFiles)

@@ -13,20 +13,21 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from synapse_git.base import repo_paths
+from synapse_git.base import os_paths, repo_paths
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, HUB_AGENT, MAX_NAMED_CONFLICTS
 from synapse_git.claimed_work.report import WorkReport
 from synapse_git.repo import ancestry, git, lockable_files, refs, settings
 from synapse_git.repo.checkout import Checkout
+from synapse_git.repo.spelling import Spelling
 from synapse_hub.core.claim import Claim, TaskKey, machine_of
 from synapse_hub.core.commands import ReleaseClaim
 from synapse_hub.core.events import Event, MessageSent
 from synapse_hub.core.notices import EndCause
 from synapse_hub.event_loop import EventLoop
-from synapse_hub.lockable import alerts, edits, merges, migrations
+from synapse_hub.lockable import alerts, edits, merges, migrations, plan
 from synapse_hub.lockable.alerts import OwnersVersions
 from synapse_hub.lockable.branches import CloneBases
-from synapse_hub.lockable.changes import ClaimsByPath, ClonePlace, UnmergedChange, claim_path, listed_paths
+from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath, ClonePlace, UnmergedChange, claim_path, listed_paths
 from synapse_hub.lockable.observing import Clone
 from synapse_hub.lockable.project import ProjectReconciler, Surroundings
 from synapse_hub.lockable.worker import Worker
@@ -37,11 +38,15 @@ _WAIT_S = CLIENT_DEADLINE_SECONDS / 4
 
 
 class Foreseen(NamedTuple):
-    """The ``change`` that an edit would make, the place of a ``rival``, and the blob of a ``newer`` version."""
+    """The ``change`` that an edit would make, the place of a ``rival``, and the blob of a ``newer`` version.
+
+    ``absent_holder`` is a colleague from whom the edit would take the file over, and whose machine is not connected.
+    """
 
     change: UnmergedChange
     rival: ClonePlace | None
     newer: str | None
+    absent_holder: str
 
 
 class _Reconciled(NamedTuple):
@@ -125,14 +130,41 @@ class Reconciler:
         planned = self._planned(here, lockable)
         recorded = merges.ask(project.owner, {merges.key_of(change) for change in planned}) or {}
         owners, foreseen = OwnersVersions(merges.unfetched(planned, recorded)), []
+        colleagues = ClaimsByPath(claim for claim in project.known.claims if machine_of(claim.owner))
+        away = project.owner.away({claim.owner for change in planned for claim in colleagues.on(change.path)})
         for change in planned:
+            absent = [claim.owner for claim in colleagues.on(change.path) if claim.owner in away]
             other, base = alerts.rival(change, project.live.get(change.path, [])), change.place.base
             newer = owners.newer[base.commit, change.path] if owners.outdates(change) else None
             if change.is_outdated and newer is None:
                 on_base = f"{base.commit}:{change.file.version.path}"
                 newer = git.output(here.root, "rev-parse", "--quiet", "--verify", on_base, ok=(0, 1))
-            foreseen.append(Foreseen(change, other.place if other else None, newer))
+            foreseen.append(Foreseen(change, other.place if other else None, newer, min(absent, default="")))
         return foreseen
+
+    def takeable(self, here: Checkout, paths: Collection[str]) -> set[str]:
+        """Return the ``paths`` that a change in ``here`` would take over from a colleague. All are `ClaimPath`s."""
+        reconciled = self._by_namespace.get(here.namespace())
+        if not reconciled or not reconciled.project.clones.of(here):
+            return set()
+        claims = ClaimsByPath(reconciled.project.owner.claims())
+        offered = [
+            path
+            for path in paths
+            if any(machine_of(one.owner) and one.line_of(path) for one in claims.on(ClaimPath(path)))
+        ]
+        if not offered:
+            return set()
+        # The checkout may have got the holder's version just now.
+        reconciled.worker.wait_until_protected(_WAIT_S)
+        in_real_case = [path.removeprefix(f"{here.prefix}/") for path in Spelling(here).all(offered)]
+        planned = self._planned(here, self.lockable(here, in_real_case))
+        return {change.path for change in planned if plan.takes_over([change], claims.on(change.path))}
+
+    def takeable_in(self, worktree: str, paths: Collection[str]) -> set[str]:
+        """Do as `takeable` does, for the checkout with the id ``worktree``."""
+        entry = self._services.hub.state.worktrees.get(worktree)
+        return self.takeable(self._around.open_checkout(os_paths.from_wire(entry.root)), paths) if entry else set()
 
     def announce(self, here: Checkout, lockable: Collection[str]) -> None:
         """Claim the files that an agent is about to edit. Until `edited`, they stay claimed even if unchanged."""
@@ -182,16 +214,25 @@ class Reconciler:
             worker.wait_until_protected(_WAIT_S)
         return lockable
 
-    def returning(self, here: Checkout, index: git.Access, paths: Collection[str]) -> set[str]:
-        """Return those of a commit's ``paths`` that a colleague holds, and that get the merge base's bytes back."""
+    def harmless(self, here: Checkout, index: git.Access, paths: Collection[str]) -> set[str]:
+        """Return those of a commit's ``paths`` that a colleague holds as lockable, but that nobody has changed anew.
+
+        Either a file gets the merge base's bytes back, or Git has merged it without a conflict.
+        """
         reconciled = self._by_namespace.get(here.namespace())
         clone = reconciled.project.clones.of(here) if reconciled else None
         if not (reconciled and clone and (base := clone.base_of(here))):
             return set()
-        colleagues = ClaimsByPath(claim for claim in reconciled.project.owner.claims() if machine_of(claim.owner))
-        held = self.lockable(here, [path for path in paths if any(colleagues.on(claim_path(here, path)))])
+        claims = (claim for claim in reconciled.project.owner.claims() if machine_of(claim.owner))
+        colleagues = ClaimsByPath(claims)
+        held = set(self.lockable(here, [path for path in paths if any(colleagues.on(claim_path(here, path)))]))
         fork = ancestry.merge_base(here.root, "HEAD", base.commit) if held else ""
-        return set(held) - edits.staged(index, since=fork).keys() if fork else set()
+        if not fork:
+            return set()
+        by_lockable = {
+            path for path in held if all(claim.is_lockable for claim in colleagues.on(claim_path(here, path)))
+        }
+        return (held - edits.staged(index, since=fork).keys()) | edits.merged_by_git(here, index, by_lockable)
 
     def before_push(self, here: Checkout) -> bool:
         """Wait until the owner has the reports of the held files. Return false if it may lack one."""
@@ -234,7 +275,7 @@ class Reconciler:
         known = reconciled.project.known if reconciled else None
         if not known or not any(one.key == claim.key and one.report == claim.report for one in known.claims):
             return False
-        return set(listed_paths(claim)) <= set(known.proved.get(claim.key, ()))
+        return len(known.proved_of(claim)) == len(claim.paths)
 
     def kept_by(self, key: TaskKey) -> Mapping[str, list[str]] | None:
         """Return the branches, uncommitted files and missing checkouts that keep a lockable claim of this machine."""
@@ -259,7 +300,8 @@ class Reconciler:
             if clone.has_lockable and not here.prefix:
                 base = CloneBases(here).base(report.base)
                 arrived = merges.arrived(report, here.common_dir, base.commit)
-                merges.record(project.owner, here, report.base, base.commit, self.lockable(here, arrived))
+                lockable = dict.fromkeys(self.lockable(here, arrived), ())
+                merges.record(project.owner, here, report.base, base.commit, lockable)
 
 
 @contextmanager

@@ -6,8 +6,9 @@ This module does no I/O.
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
-from synapse_git.claimed_work.report import ReportedBranch, ReportedFile, WorkReport
-from synapse_hub.lockable.changes import ChangesByPath, UnmergedChange, Where
+from synapse_git.base.repo_paths import to_wire
+from synapse_git.claimed_work.report import FileLine, ReportedBranch, ReportedFile, WorkReport
+from synapse_hub.lockable.changes import ChangesByPath, ClaimPath, UnmergedChange, Where
 
 
 def of(changes: ChangesByPath) -> WorkReport:
@@ -32,20 +33,24 @@ def of(changes: ChangesByPath) -> WorkReport:
             further += reported
 
     files = _files(to_merge)
-    is_work = {(one.place.branch, one.place.commit): False for one in others if one.place.is_ours}
-    is_work |= {(one.place.branch, one.place.commit): True for one in to_merge if one.place.is_ours}
     report = WorkReport(
         base=base.name,
         base_commit=base.commit,
         files=files,
         has_further_work=bool(further) or len({change.path for change in to_merge}) < len(changes),
-        branches=tuple(
-            ReportedBranch(name, commit, value) for (name, commit), value in sorted(is_work.items()) if name
-        ),
+        branches=_branches(to_merge, others),
         other_files=_files(others, without=files),
         further_files=_files(further),
+        lines=tuple(line(path, of_path) for path, of_path in changes.items() if of_path),
     )
     return report.shortened()
+
+
+def line(path: ClaimPath, changes: Sequence[UnmergedChange]) -> FileLine:
+    """Name the versions of a file's changes. An announced edit counts too, so nobody can take the file meanwhile."""
+    versions = {*change.versions for change in changes}
+    builds_on = {*change.made_on for change in changes} - {""}
+    return FileLine(to_wire(path), tuple(sorted(versions)), tuple(sorted(builds_on)))
 
 
 def _is_recognised(change: UnmergedChange) -> bool:
@@ -58,6 +63,12 @@ def _goes_on_from(later: UnmergedChange, earlier: UnmergedChange) -> bool:
     """Return true if ``later`` is committed, and has more than ``earlier``. Both may be squashed into one commit."""
     has_more = not earlier.builds_on(later) or earlier.includes < later.includes
     return later.place.is_committed and later.builds_on(earlier) and has_more
+
+
+def _branches(to_merge: Iterable[UnmergedChange], others: Iterable[UnmergedChange]) -> tuple[ReportedBranch, ...]:
+    is_work = {(one.place.branch, one.place.commit): False for one in others if one.place.is_ours}
+    is_work |= {(one.place.branch, one.place.commit): True for one in to_merge if one.place.is_ours}
+    return tuple(ReportedBranch(name, commit, value) for (name, commit), value in sorted(is_work.items()) if name)
 
 
 def _files(changes: Iterable[UnmergedChange], without: Sequence[ReportedFile] = ()) -> tuple[ReportedFile, ...]:

@@ -10,7 +10,7 @@ import msgspec
 from msgspec.structs import replace
 
 from synapse_git.base import constants, repo_paths, secret_text
-from synapse_hub.core.commands import Body, OfferResource, TakeClaim
+from synapse_hub.core.commands import Body, OfferResource, TakeClaim, TakeOver
 from synapse_hub.core.refusals import Rejected
 
 
@@ -117,6 +117,7 @@ _CHECKS: dict[str, Callable[[Any, str], Any]] = {
 _EXCEPTIONS: dict[type[Body], dict[str, Callable[[Any, str], Any]]] = {
     # `declare` also sorts a claim's paths, removes duplicates and limits their number.
     TakeClaim: {"paths": lambda paths, _: repo_paths.declare(paths)},
+    TakeOver: {"paths": lambda paths, _: repo_paths.declare(paths)},
     OfferResource: {"ttl_s": lambda ttl_s, _: clamp_ttl(ttl_s, constants.DEFAULT_RESOURCE_TTL_SECONDS)},
 }
 

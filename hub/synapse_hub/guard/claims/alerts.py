@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from synapse_git.base.errors import CheckoutError
 from synapse_git.protocol.alerts import Alert
+from synapse_git.protocol.items import Item, Kind
 from synapse_git.repo import git_config
 from synapse_git.repo.checkout import Checkout
 from synapse_git.views import claim_alerts
@@ -52,7 +53,12 @@ class Alerts:
                     new.append(replace(alert, at=now))
             self._store([*kept, *new])
         for repository in {alert.repository for alert in new}:
-            in_background(partial(_notify, new, repository))
+            in_background(partial(_notify, claim_alerts.items(new, repository), repository))
+
+    def tell(self, repository: str, text: str) -> None:
+        """Show one notification, of something that does not last."""
+        item = Item(Kind.CLAIM, "", time.time(), repository, "", text, "")
+        in_background(partial(_notify, [item], repository))
 
     def at_commit(self, _call: HookCall, author: Author, here: Checkout) -> list[str]:
         """Return a warning for each alert of the repository that no commit of the user has shown yet."""
@@ -78,10 +84,10 @@ def describe(alerts: Collection[Alert], here: Checkout) -> list[str]:
     return sorted(f"{item.text}. {item.advice}" for item in claim_alerts.items(alerts, repository_of(here)))
 
 
-def _notify(alerts: Sequence[Alert], repository: str) -> None:
+def _notify(items: Sequence[Item], repository: str) -> None:
     with suppress(CheckoutError):  # the repository may be gone
         values = git_config.cached(repository).settings
-        for item in claim_alerts.items(alerts, repository):
+        for item in items:
             notifications.show_urgent(item, values)
 
 

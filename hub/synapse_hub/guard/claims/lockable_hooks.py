@@ -22,7 +22,7 @@ from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.transport.hook_call import HookCall
-from synapse_hub.lockable.alerts import describe
+from synapse_hub.lockable.alerts import describe, describe_absent
 from synapse_hub.lockable.reconciler import Foreseen, Reconciler
 
 
@@ -46,7 +46,12 @@ class LockableHooks:
             foreseen = self._reconciler.foresee(here, lockable)
             self._check_rivals(agent, here, foreseen)
             self._check_newer_versions(agent, here, foreseen)
+            self._check_absent_holders(agent, foreseen)
         return lockable
+
+    def takeable(self, here: Checkout, paths: Collection[str]) -> set[str]:
+        """See `Reconciler.takeable`."""
+        return self._reconciler.takeable(here, paths)
 
     def before_edit(self, here: Checkout, lockable: Collection[str]) -> None:
         """Claim the files that `check_edit` has returned."""
@@ -100,6 +105,13 @@ class LockableHooks:
             raise Denied(
                 Explanation(reason, (advice,), notes=("Repeat the call only to change the old version anyway.",))
             )
+
+    def _check_absent_holders(self, agent: str, foreseen: Sequence[Foreseen]) -> None:
+        for holder in {one.absent_holder for one in foreseen} - {""}:
+            paths = [one.change.file.version.path for one in foreseen if one.absent_holder == holder]
+            if self._is_news(agent, [f"absent {holder} {path}" for path in paths]):
+                advice = "Tell the user. Repeat the call to go on from the version that you have."
+                raise Denied(Explanation(describe_absent(holder, paths), (advice,)))
 
     def _is_news(self, agent: str, subjects: list[str]) -> bool:
         """Return true unless the agent was told of all these subjects, and remember that it is told now."""

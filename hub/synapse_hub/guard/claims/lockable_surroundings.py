@@ -42,6 +42,9 @@ class GuardSurroundings:
     def show(self, repositories: Collection[str], wanted: Sequence[Alert]) -> None:
         self._alerts.show(repositories, wanted)
 
+    def tell(self, repository: str, text: str) -> None:
+        self._alerts.tell(repository, text)
+
     def users_files(self, repositories: Collection[str]) -> list[FileAtRisk]:
         by_root: dict[str, list[FileAtRisk]] = {}
         for history in self._histories.running():

@@ -73,9 +73,8 @@ class ChangeChecks:
         """Collect the objections to a commit. `Staged` explains ``root``, ``options`` and ``reverted``."""
         env = proposed_change.index_env(hook, here)
         change = proposed_change.of_commit(hook, author, here, env)
-        # Taking a change of a lockable file back out of a branch does its holder no harm.
-        returning = self._lockable.returning(here, git.Access(env), change.edited)
-        change = change._replace(as_picked=change.as_picked | returning)
+        harmless = self._lockable.harmless(here, git.Access(env), change.edited)
+        change = change._replace(as_picked=change.as_picked | harmless)
         # "Strays" are linked worktrees and symlinks that an agent's commit adds by accident.
         if strays := stray_check.find(hook, change, env):
             return Inspection(change, [Finding("this commit", strays)])

@@ -5,7 +5,7 @@ somebody else has claimed. The "holder" is the agent or user who has the claim.
 """
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field
 from weakref import WeakKeyDictionary
 
@@ -39,7 +39,8 @@ _RECOUNT_LOSSES_S = 300.0
 class Publisher:
     """The link from the edit histories to the rest of the hub.
 
-    ``_on_changes`` is called with a checkout's changes after they have been checked against the claims.
+    ``_on_changes`` is called with a checkout's changes after they have been checked against the claims. ``_takeable``
+    returns the lockable files that a change takes over from a colleague.
     """
 
     _services: Services
@@ -49,6 +50,7 @@ class Publisher:
     _lines: LineClaims
     _on_changes: Callable[[Checkout, Sequence[RecordedChange]], None]
     _approved_calls: ApprovedCalls
+    _takeable: Callable[[Checkout, Collection[str]], Collection[str]]
     # For each checkout: the history's revision and the time interval in which its losses were last counted.
     _counted_at: WeakKeyDictionary[WatchedCheckout, tuple[int, float]] = field(default_factory=WeakKeyDictionary)
 
@@ -88,6 +90,8 @@ class Publisher:
                 self._inherit_claims(here, edits)
                 trespasses = (change for change in edits if not self._is_allowed(here, watched.recorder, change))
                 seen = [self._as_seen_change(here, change) for change in trespasses]
+                takeable = self._takeable(here, [change.path for change in seen])
+                seen = [change for change in seen if change.path not in takeable]
                 self._loop.wait(claimed_files.judge(self._services, here.namespace(), here.tree(), seen))
             self._on_changes(here, changes)
         return True

@@ -14,6 +14,7 @@ from synapse_git.claimed_work.report import WorkReport
 from synapse_hub.core import notices
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.commands import (
+    DropEarlier,
     EndMerged,
     FollowRename,
     ReleaseClaim,
@@ -48,6 +49,13 @@ async def take(services: Services, command: TakeClaim) -> str:
         return refusal.reason
     await services.claims.note_taken((command.namespace, command.task_id), command.origin, command.paths or ())
     return ""
+
+
+async def drop_earlier(services: Services, claim: Claim, part_epoch: int, paths: Collection[str]) -> str:
+    """Keep ``paths`` from returning to the earlier holder whose part of ``claim`` has the epoch ``part_epoch``."""
+    command = made_from(claim, DropEarlier, agent=_MERGE_CHECK_AGENT, earlier_epoch=part_epoch, paths=tuple(paths))
+    refusal = await _submit(services, command)
+    return refusal.reason if refusal else ""
 
 
 async def give_up(services: Services, claim: Claim, paths: Collection[str]) -> str:

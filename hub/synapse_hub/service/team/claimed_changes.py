@@ -11,7 +11,8 @@ from synapse_hub.service.services import Services
 def claims_to_check(services: Services, namespace: str) -> list[dict[str, Any]]:
     """Return what a refusal shows of each explicit claim of any machine, its age, and its report, which may be None."""
     return [
-        BlockingClaim(claim).document() | {"granted_at": claim.granted_at, "report": msgspec.to_builtins(claim.report)}
+        BlockingClaim(claim).document()
+        | {"granted_at": claim.granted_at, "report": msgspec.to_builtins(claim.accepted_report)}
         for claim in services.claims.of_all_machines(namespace)
         if claim.kind.is_lasting and not claim.merged
     ]

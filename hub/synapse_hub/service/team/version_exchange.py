@@ -30,8 +30,15 @@ class TeamVersionsBody(Body, frozen=True, kw_only=True):
     merged: tuple[MergedVersion, ...] = ()
 
 
-async def exchange(services: Services, body: TeamVersionsBody) -> list[MergedVersion] | None:
-    """Send ``body`` to the owner, and return the versions that it asks for. Return None if no answer comes in time."""
+class TeamVersions(msgspec.Struct, frozen=True):
+    """The owner's answer: the merged ``versions``, and the team's machines that are ``away``, and not connected."""
+
+    versions: list[MergedVersion] = []
+    away: list[str] = []
+
+
+async def exchange(services: Services, body: TeamVersionsBody) -> TeamVersions | None:
+    """Send ``body`` to the owner, and return its answer. Return None if no answer comes in time."""
     remote_owner = services.team.resolve(body.namespace).remote_owner
     if not remote_owner:
         return await answer(services, body)
@@ -43,12 +50,12 @@ async def exchange(services: Services, body: TeamVersionsBody) -> list[MergedVer
     timeout_s = OWNER_VERDICT_DEADLINE_SECONDS * deadlines.FACTOR
     try:
         reply = await contact.post(remote_owner, ROUTE, JSON, request, timeout_s)
-        return None if reply.reason else msgspec.convert(reply.document.get("versions", []), list[MergedVersion])
+        return None if reply.reason else msgspec.convert(reply.document, TeamVersions)
     except Unreachable, msgspec.ValidationError:
         return None
 
 
-async def answer(services: Services, body: TeamVersionsBody) -> list[MergedVersion]:
+async def answer(services: Services, body: TeamVersionsBody) -> TeamVersions:
     """Act on ``body`` as the owner. Raises: InvalidScope, for a path that cannot be in a repository."""
     now = services.hub.now()
     merged = []
@@ -60,4 +67,6 @@ async def answer(services: Services, body: TeamVersionsBody) -> list[MergedVersi
         # `ReportSettled` with the number 0, which changes nothing on such a hub.
         event = ReportSettled(at=now, number=0, versions=tuple(merged))
         await services.transact(RecordEvent(event))
-    return merged_versions.find(services.hub.state.team.versions, body.namespace, body.base, body.paths, now)
+    versions = merged_versions.find(services.hub.state.team.versions, body.namespace, body.base, body.paths, now)
+    members = [name for name in services.team.peers if services.team.is_member(name, body.namespace)]
+    return TeamVersions(versions, away=[name for name in members if not services.feed.connections[name]])
