@@ -23,12 +23,12 @@ _MAX_RANGE_LENGTH = 20
 
 
 class _Patch(NamedTuple):
-    """The ``hunks`` of a change, without line numbers, and a ``digest``, which is a hash of the whole change.
+    """The ``hunks`` of a change, without line numbers or places, and its `file_changes.matching_digests`.
 
-    The digest is '' for a binary file, and if a partial clone lacks the file's content.
+    There are no ``digests`` for a binary file, or if a partial clone lacks the file's content.
     """
 
-    digest: str
+    digests: set[str]
     hunks: list[bytes]
 
 
@@ -87,20 +87,22 @@ def merged(repository: git.Access, reports: Sequence[WorkReport], tips: Mapping[
     Only a report that lists all of the holder's work (`WorkReport.is_whole`) can be returned.
     """
     whole_reports = [report for report in reports if report.is_whole]
-    arrived = arrived_files(repository, whole_reports, tips)
-    return {report for report, files in arrived.items() if files.issuperset(report.files)}
+    arrived = arrived_paths(repository, whole_reports, tips)
+    return {report for report, paths in arrived.items() if paths == {file.version.path for file in report.files}}
 
 
-def arrived_files(
+def arrived_paths(
     repository: git.Access, reports: Sequence[WorkReport], tips: Mapping[str, str]
-) -> dict[WorkReport, set[ReportedFile]]:
-    """Return the files of each report whose change the base branch has received, and has not reverted."""
+) -> dict[WorkReport, set[str]]:
+    """Return the files of each report whose reported changes the base branch has all received, and has not reverted."""
     histories_by_report = _read_histories(repository, reports, tips)
     all_histories = [*histories for histories in histories_by_report.values()]
     patches = _read_patches(repository, all_histories)
-    arrived = {}
+    arrived = {report: set[str]() for report in reports}
     for report, histories in histories_by_report.items():
-        arrived[report] = {history.reported for history in histories if _has_arrived(history, patches)}
+        # A path can occur in several versions.
+        missing = {history.reported.version.path for history in histories if not _has_arrived(history, patches)}
+        arrived[report] = {file.version.path for file in report.files} - missing
     return arrived
 
 
@@ -179,7 +181,11 @@ def _read_patches(repository: git.Access, histories: Iterable[_FileHistory]) -> 
             forwards += [each.combined for each in history.ranges()]
     backwards = [change.undone() for change in forwards]
     hunks_by_change = file_changes.hunks(repository, forwards + backwards)
-    return {change: _Patch(file_changes.digest(change, hunks), hunks) for change, hunks in hunks_by_change.items()}
+    # A hunk's place may get another name between a change and its revert. That must not hide the revert.
+    return {
+        change: _Patch(file_changes.matching_digests(change, hunks), file_changes.without_places(hunks))
+        for change, hunks in hunks_by_change.items()
+    }
 
 
 # ---- judging one file ----
@@ -208,13 +214,12 @@ def _has_arrived(history: _FileHistory, patches: _Patches) -> bool:
 
 
 def _is_readable(change: Change, patches: _Patches) -> bool:
-    return bool(patches[change].digest and patches[change.undone()].digest)
+    return bool(patches[change].digests and patches[change.undone()].digests)
 
 
 def _is_as_reported(change: Change, reported: ReportedFile, patches: _Patches) -> bool:
     """Return true if ``change`` results in the holder's version of the file, or has the same patch as hers."""
-    has_same_patch = bool(reported.digest) and patches[change].digest == reported.digest
-    return change.after == reported.version or has_same_patch
+    return change.after == reported.version or reported.digest in patches[change].digests
 
 
 def _has_revert_after(index: int, history: _FileHistory, patches: _Patches) -> bool:
@@ -228,8 +233,8 @@ def _has_revert_after(index: int, history: _FileHistory, patches: _Patches) -> b
     # A revert, read backwards, has the patch of the change that it reverts.
     later_backwards = [patches[change.undone()] for change in later]
 
-    earlier_digests = {patches[change].digest for change in earlier} | {history.reported.digest}
-    reverts_whole_change = any(patch.digest in earlier_digests for patch in later_backwards if patch.digest)
+    earlier_digests = {*patches[change].digests for change in earlier} | {history.reported.digest}
+    reverts_whole_change = any(patch.digests & earlier_digests for patch in later_backwards)
 
     earlier_hunks = {*patches[change].hunks for change in earlier}
     reverts_hunk = any(earlier_hunks.intersection(patch.hunks) for patch in later_backwards)

@@ -3,20 +3,23 @@
 A merge, rebase or squash gives a file a new object id if main has changed other lines of it. So two changes count as
 the same if they have the same "digest", which is like ``git patch-id`` for one file. A digest covers the changed lines,
 one line of context, and any change of mode, but no line numbers. Git does not merge changes of adjacent lines, so a
-merge without conflicts usually keeps the digest.
+merge without conflicts usually keeps the digest. If the file has a hunk's old lines in several places, the hunk also
+says which of them it changes (see `hunk_places`).
 
 A "span" is a pair of commits to compare. Call `in_spans` to find the changes, and then `digests`. ``repository`` must
 run Git in the git dir, so that no checkout's `.gitattributes` affects the patches. Functions may raise `CheckoutError`.
 """
 
 import hashlib
+import io
 import re
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import batched
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths
+from synapse_git.claimed_work.hunk_places import OldFile
 from synapse_git.repo import blob_patches, commit_logs, git
 from synapse_git.repo.blob_patches import SavedFile
 from synapse_git.repo.file_versions import FileVersion
@@ -29,6 +32,10 @@ _MAX_PATHSPECS = 128
 # These options override the settings that would give two machines different patches.
 _PATCH = ("-p", "-U1", "--full-index", "--no-ext-diff", "--no-textconv", "--diff-algorithm=myers", "--indent-heuristic")
 _INDEX_LINE = re.compile(rb"^index (\w+)\.\.(\w+)", re.MULTILINE)
+# Comes between a hunk's lines and its place. No line of a hunk begins with `@`.
+_PLACE_MARK = b"\n@"
+# How many files are in memory at once, to find the places of their hunks.
+_MAX_READ_BLOBS = 64
 # Git's exit status for a fatal error, as when a partial clone lacks a file's content and may not fetch it.
 _LACKS_OBJECT = 128
 
@@ -61,6 +68,31 @@ class _Blobs(NamedTuple):
     @classmethod
     def of(cls, change: Change) -> _Blobs:
         return cls(change.before.oid, change.after.oid)
+
+
+class _PrintedHunk(NamedTuple):
+    """The ``text`` of a hunk without its ``@@`` line. It covers ``length`` old lines from the index ``start``."""
+
+    start: int
+    length: int
+    text: bytes
+
+    @classmethod
+    def parse(cls, printed: bytes) -> _PrintedHunk:
+        """Parse what follows a hunk's first ``@@``, such as `` -7,3 +7,4 @@``. Git leaves out a count of 1."""
+        header, _, text = printed.partition(b"\n")
+        first_line, _, length = header.split()[0].removeprefix(b"-").partition(b",")
+        return cls(int(first_line) - 1, int(length or 1), text)
+
+    @property
+    def may_fit_elsewhere(self) -> bool:
+        """Whether it has context on both sides. Any other hunk fits only at the start or the end of a file."""
+        last_line = self.text.rpartition(b"\n")[2]
+        return self.text.startswith(b" ") and last_line.startswith(b" ")
+
+    def with_place(self, old_file: OldFile) -> bytes:
+        place = old_file.place(self.start, self.length) if self.may_fit_elsewhere else b""
+        return self.text + _PLACE_MARK + place if place else self.text
 
 
 def in_spans(
@@ -103,7 +135,7 @@ def digests(repository: git.Access, changes: Collection[Change]) -> dict[Change,
 
 
 def hunks(repository: git.Access, changes: Collection[Change]) -> dict[Change, list[bytes]]:
-    """Return the hunks of each change, without their ``@@`` lines.
+    """Return the hunks of each change, without their ``@@`` lines, but with their places.
 
     A binary file has no hunks. If a partial clone lacks a file's content, Git stops there. That change then has no
     hunks, and neither have the changes that the same Git process would have printed later.
@@ -116,7 +148,7 @@ def hunks(repository: git.Access, changes: Collection[Change]) -> dict[Change, l
     for paths in batched(sorted(spans_by_path), _MAX_PATHSPECS, strict=False):
         spans = {*spans_by_path[path].values() for path in paths}
         patch = _compare(repository, spans, ("-r", "--no-commit-id", *_PATCH), paths, ok=(0, _LACKS_OBJECT))
-        hunks_by_blobs |= _parse_hunks(patch)
+        hunks_by_blobs |= _with_places(repository, _parse_hunks(patch))
     return {change: hunks_by_blobs.get(_Blobs.of(change), []) for change in changes}
 
 
@@ -128,7 +160,7 @@ def hunks_of_blobs(
     A change is left out if a partial clone lacks one of its blobs.
     """
     patch, missing = blob_patches.between(common_dir, {*map(_Blobs.of, changes)}, saved, _PATCH)
-    hunks_by_blobs = _parse_hunks(patch)
+    hunks_by_blobs = _with_places(git.offline(common_dir), _parse_hunks(patch))
     readable = [change for change in changes if missing.isdisjoint(_Blobs.of(change))]
     return {change: hunks_by_blobs.get(_Blobs.of(change), []) for change in readable}
 
@@ -144,8 +176,48 @@ def digest(change: Change, its_hunks: Collection[bytes]) -> str:
     return hashlib.sha256(modes.encode() + b"\n" + b"\n".join(its_hunks)).hexdigest()[:32]
 
 
-def _parse_hunks(patch: bytes) -> dict[_Blobs, list[bytes]]:
-    """Return the hunks of each file in a patch, without their ``@@`` lines."""
+def matching_digests(change: Change, its_hunks: Collection[bytes]) -> set[str]:
+    """Return the digests that the same change may have had before a merge. There are none if its `digest` is ''.
+
+    One of them names no places: the equal lines may have been added since, and 0.19.0 reports no places.
+    """
+    return {digest(change, its_hunks), digest(change, without_places(its_hunks))} - {""}
+
+
+def without_places(its_hunks: Iterable[bytes]) -> list[bytes]:
+    return [hunk.partition(_PLACE_MARK)[0] for hunk in its_hunks]
+
+
+def _with_places(repository: git.Access, printed: Mapping[_Blobs, list[_PrintedHunk]]) -> dict[_Blobs, list[bytes]]:
+    """Return the text of each hunk, followed by its place if the old file has its old lines more than once."""
+    found = {}
+    pairs_by_old_blob = defaultdict[str, list[_Blobs]](list)
+    for blobs, its_hunks in printed.items():
+        found[blobs] = [hunk.text for hunk in its_hunks]
+        if any(hunk.may_fit_elsewhere for hunk in its_hunks):
+            pairs_by_old_blob[blobs.old].append(blobs)
+    for old_blob, content in _read_blobs(repository, pairs_by_old_blob):
+        old_file = OldFile(content)
+        for blobs in pairs_by_old_blob[old_blob]:
+            found[blobs] = [hunk.with_place(old_file) for hunk in printed[blobs]]
+    return found
+
+
+def _read_blobs(repository: git.Access, blobs: Iterable[str]) -> Iterator[tuple[str, bytes]]:
+    """Yield the id and the content of each blob that the repository has."""
+    for batch in batched(blobs, _MAX_READ_BLOBS, strict=False):
+        lines = "".join(f"{blob}\n" for blob in batch).encode()
+        printed = io.BytesIO(git.run_with_input([*repository.options, "cat-file", "--batch"], repository.env, lines))
+        for blob in batch:
+            # Git prints the line `ID missing`, or else the line `ID blob SIZE`, the content and a newline.
+            size = printed.readline().split()[-1]
+            if size.isdigit():
+                yield blob, printed.read(int(size))
+                printed.readline()
+
+
+def _parse_hunks(patch: bytes) -> dict[_Blobs, list[_PrintedHunk]]:
+    """Return the hunks of each file in a patch."""
     found = {}
     for section in patch.removesuffix(b"\n").split(b"\ndiff --git "):
         header, _, body = section.partition(b"\n@@")
@@ -155,17 +227,13 @@ def _parse_hunks(patch: bytes) -> dict[_Blobs, list[bytes]]:
         # With `diff.suppressBlankEmpty`, an empty line of context lacks its leading space. Put the space back.
         body = b"\n".join(line or b" " for line in body.split(b"\n"))
         blobs = _Blobs(_object_id(index_line[1]), _object_id(index_line[2]))
-        found[blobs] = [_without_first_line(hunk) for hunk in body.split(b"\n@@")]
+        found[blobs] = [_PrintedHunk.parse(hunk) for hunk in body.split(b"\n@@")]
     return found
 
 
 def _object_id(printed: bytes) -> str:
     """Decode an object id. Return '' for an id of all zeros, which Git prints for a file that does not exist."""
     return printed.decode() if printed.strip(b"0") else ""
-
-
-def _without_first_line(text: bytes) -> bytes:
-    return text.partition(b"\n")[2]
 
 
 def _compare(

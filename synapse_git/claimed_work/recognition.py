@@ -111,7 +111,7 @@ def trespasses(repository: git.Access, update: Update, claims: Sequence[ClaimDoc
         return []
     undecided = _compare_versions(repository, update, changes, suspects)
     found = _compare_digests(repository, undecided)
-    return _without_merged_claims(repository, update, found)
+    return _without_merged_files(repository, update, found)
 
 
 def unreported(claims: Sequence[ClaimDocument], files: Sequence[FileVersion]) -> list[Trespass]:
@@ -188,7 +188,8 @@ def _compare_digests(repository: git.Access, undecided: Sequence[_Undecided]) ->
     """Return the suspects with the paths whose digest is neither in the report nor that of an allowed change."""
     all_comparisons = [*comparisons for _, comparisons in undecided]
     all_changes = {*(change, *allowed) for change, allowed in all_comparisons}
-    digests = file_changes.digests(repository, all_changes)
+    hunks = file_changes.hunks(repository, all_changes)
+    digests = {change: file_changes.digest(change, its_hunks) for change, its_hunks in hunks.items()}
 
     found = []
     for suspect, comparisons in undecided:
@@ -197,25 +198,38 @@ def _compare_digests(repository: git.Access, undecided: Sequence[_Undecided]) ->
             reported_digests[file.version.path].add(file.digest)
         refused_paths = []
         for change, allowed in comparisons:
-            path, digest = change.after.path, digests[change]
+            path = change.after.path
             allowed_digests = reported_digests[path] | {digests[allowed_change] for allowed_change in allowed}
-            # A change without a patch, as of a binary file, has the digest ''. That proves nothing.
-            if not digest or digest not in allowed_digests:
+            if allowed_digests.isdisjoint(file_changes.matching_digests(change, hunks[change])):
                 refused_paths.append(path)
         if refused_paths:
             found.append(suspect._replace(paths=refused_paths))
     return found
 
 
-def _without_merged_claims(repository: git.Access, update: Update, found: Sequence[Trespass]) -> list[Trespass]:
-    """Leave out each ``--until-merged`` claim whose work was merged before the update.
+def _without_merged_files(repository: git.Access, update: Update, found: Sequence[Trespass]) -> list[Trespass]:
+    """Leave out what a merge has freed before the update, but is still listed because no hub has fetched that merge.
 
-    Such a claim is over, but it is still listed as long as no hub has fetched the merge.
+    An ``--until-merged`` claim ends as a whole. A claim on lockable files ends file by file.
     """
-    until_merged = [trespass for trespass in found if trespass.claim.get("until_merged")]
-    merged_reports = arrival.merged(repository, [trespass.report for trespass in until_merged], update.branches)
-    over = [trespass for trespass in until_merged if trespass.report in merged_reports]
-    return [trespass for trespass in found if trespass not in over]
+    until_merged = [trespass.report for trespass in found if trespass.claim.get("until_merged")]
+    provable = [report for report in until_merged if report.is_whole or report.finished_paths]
+    arrived_by_report = arrival.arrived_paths(repository, provable, update.branches)
+    remaining = []
+    for trespass in found:
+        arrived = arrived_by_report.get(trespass.report, set()) if trespass.claim.get("until_merged") else set()
+        if paths := _still_claimed(trespass, arrived):
+            remaining.append(trespass._replace(paths=paths))
+    return remaining
+
+
+def _still_claimed(trespass: Trespass, arrived: set[str]) -> list[str]:
+    """Return the paths of ``trespass`` that stay claimed once the reported files ``arrived`` are merged."""
+    report = trespass.report
+    if report.is_whole and all(file.version.path in arrived for file in report.files):
+        return []
+    freed = set(map(repo_paths.fold, report.finished_paths & arrived))
+    return [path for path in trespass.paths if repo_paths.fold(path) not in freed]
 
 
 def _compared_commits(update: Update, suspects: Sequence[Trespass]) -> set[str]:

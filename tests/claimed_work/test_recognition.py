@@ -1,11 +1,15 @@
 """Which changes of claimed files pass as the holder's. The forge's repository is asked, as by its hook."""
 
+import hashlib
+
 import msgspec
 import pytest
+from msgspec.structs import replace
 
-from synapse_git.claimed_work import recognition
+from synapse_git.claimed_work import recognition, versions
 from synapse_git.repo import git, mainlines
 from synapse_git.repo.branch_refs import LOCAL
+from synapse_git.repo.file_versions import FileVersion
 from tests.hub.guard.claims import claimed_clones
 from tests.hub.guard.claims.claimed_clones import MERGES
 
@@ -135,6 +139,84 @@ def test_only_a_claim_that_ends_with_its_merge_is_ignored_after_it(proposed):
     forge.sh(MERGES["squash"].format("work"))
     assert not refused(forge, replacing(50), claim_of(holder, until_merged=True))
     assert refused(forge, replacing(50), claim_of(holder))
+
+
+def test_a_lockable_claims_files_are_ignored_one_by_one_after_their_merge(proposed):
+    forge, holder = proposed
+    holder.change(10, "src/b.txt")
+    holder.change(10, "src/c.txt")
+    holder.sh(PUSH)
+    holder.look()
+    forge.sh("git cherry-pick work~2 work~")
+    script = " && ".join(replacing(50, path=f"src/{name}.txt") for name in "abc")
+    assert len(refused(forge, script, claim_of(holder, until_merged=True))) == 3
+    holder.report = replace(holder.report, has_further_work=True, further_files=holder.report.files[1:2])
+    assert refused(forge, script, claim_of(holder, until_merged=True)) == ["src/b.txt", "src/c.txt"]
+
+
+def function(name, retries=3):
+    return f"def {name}():\n    try:\n        retries = {retries}\n    finally:\n        pass\n\n"
+
+
+def writing(*parts):
+    return f"printf %s '{''.join(parts)}' >src/io.py && git add src && git commit -qm io"
+
+
+def propose_in_load(tmp_path, *other_functions):
+    """The holder has pushed a change of the function ``load``, which the other functions follow."""
+    forge, holder, _ = claimed_clones.make(tmp_path)
+    forge.sh(writing(function("load"), *other_functions))
+    holder.sh(f"git pull -q origin main && {writing(function('load', 5), *other_functions)} && {PUSH}")
+    holder.look()
+    return forge, holder
+
+
+def test_her_change_in_another_of_two_equal_places_is_not_hers(tmp_path):
+    forge, holder = propose_in_load(tmp_path, function("save"))
+    in_save = writing(function("load"), function("save", 5))
+    assert refused(forge, in_save, claim_of(holder)) == ["src/io.py"]
+    forge.sh(in_save)
+    assert not forge_proves(forge, holder)
+
+    before, his = (FileVersion("f", "100644", blob) for blob in blobs_of(forge, "main~", "main"))
+    hers = FileVersion("f", "100644", *blobs_of(forge, "work"))
+    cache = versions.VersionCache(f"{forge.root}/.git")
+    assert cache.of(versions.change(before, hers)).isdisjoint(cache.of(versions.change(before, his)))
+    assert cache.digest(versions.change(before, hers)) == holder.report.files[0].digest
+
+
+def blobs_of(clone, *commits):
+    return [clone.sh(f"git rev-parse {commit}:src/io.py").strip() for commit in commits]
+
+
+def forge_proves(forge, holder):
+    bob = claimed_clones.Clone(forge.root.parent / "bob")
+    bob.sh("git fetch -q")
+    return bob.proves(holder.report)
+
+
+@pytest.mark.parametrize("others", [[], [function("save")]], ids=["unique", "repeated"])
+def test_her_change_is_still_hers_after_main_has_added_an_equal_place_above(tmp_path, others):
+    forge, holder = propose_in_load(tmp_path, *others)
+    forge.sh(writing(function("first"), function("load"), *others))
+    merge = writing(function("first"), function("load", 5), *others)
+    assert not refused(forge, merge, claim_of(holder))
+    forge.sh(merge)
+    assert forge_proves(forge, holder)
+
+
+def test_a_revert_is_seen_after_the_line_that_names_her_place_has_changed(tmp_path):
+    forge, holder = propose_in_load(tmp_path, function("save"))
+    forge.sh(MERGES["squash"].format("work"))
+    forge.sh(writing(function("read", 5), function("save")))
+    forge.sh(writing(function("read"), function("save")))
+    assert not forge_proves(forge, holder)
+
+
+def test_the_digest_of_lines_that_occur_once_is_that_of_earlier_releases(proposed):
+    _, holder = proposed
+    hunk = b" src/a.txt 9\n-src/a.txt 10\n+changed 10\n src/a.txt 11"
+    assert holder.report.files[0].digest == hashlib.sha256(b"\n" + hunk).hexdigest()[:32]
 
 
 def test_more_claims_start_no_more_git_processes(proposed, monkeypatch):

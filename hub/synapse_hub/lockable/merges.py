@@ -130,9 +130,7 @@ def _proved(claim: Claim, common_dir: str, base_commit: str) -> list[ClaimPath]:
 @lru_cache(_MAX_CACHED)
 def arrived(report: WorkReport, common_dir: str, base_commit: str) -> frozenset[str]:
     """Return the files whose reported versions a base has all received."""
-    files = arrival.arrived_files(git.offline(common_dir), [report], {report.base: base_commit}).get(report, set())
-    missing = {file.version.path for file in report.files if file not in files}
-    return frozenset(file.version.path for file in files) - missing
+    return frozenset(arrival.arrived_paths(git.offline(common_dir), [report], {report.base: base_commit})[report])
 
 
 def key_of(change: UnmergedChange) -> tuple[str, str]:
