@@ -171,6 +171,43 @@ def test_a_renamed_and_amended_branch_is_followed(clones):
     assert holder.look()
 
 
+def test_the_holder_proves_a_squash_into_a_file_that_main_has_renamed(proposed):
+    forge, holder, _ = proposed
+    forge.sh("git mv src/a.txt src/z.txt && git commit -qm rename")
+    squash(forge, holder)
+    assert holder.look()
+
+
+def test_the_holder_proves_a_squash_of_her_rename_of_a_file_that_main_has_changed(proposed):
+    forge, holder, _ = proposed
+    holder.sh(f"git mv src/a.txt src/z.txt && git commit -qm rename && {PUSH}")
+    holder.look()
+    forge.change(100)
+    squash(forge, holder)
+    assert holder.look()
+
+
+def test_the_holder_proves_a_squash_that_has_a_colleagues_change_of_her_file_too(proposed):
+    forge, holder, _ = proposed
+    forge.sh("git switch -qc batch work")
+    forge.change(100)
+    forge.sh("git switch -q main")
+    squash(forge, holder, "batch")
+    assert holder.look()
+
+
+def test_the_holder_proves_a_merge_in_two_parts_with_a_colleagues_change_between(proposed):
+    forge, holder, _ = proposed
+    holder.change(20)
+    holder.sh(PUSH)
+    holder.look()
+    forge.sh("git cherry-pick -x work~")
+    forge.change(100)
+    forge.sh("git cherry-pick -x work")
+    holder.sh(FETCH)
+    assert holder.look()
+
+
 def test_without_a_team_a_merge_into_the_local_main_counts(clones):
     _, holder, _ = clones
     holder.change(10)
