@@ -8,6 +8,7 @@ be to restore what the branch once had.
 Functions may raise `CheckoutError`.
 """
 
+import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
@@ -20,16 +21,27 @@ from synapse_git.repo.commit_graph import CommitGraph
 
 # A range has at most this many changes, unless it begins with the first one. This bounds the patches to compute.
 _MAX_RANGE_LENGTH = 20
+# Consecutive lines of a hunk that are removed or added.
+_EDIT = re.compile(rb"(?:^[-+].*\n?)+", re.MULTILINE)
+_WORD = re.compile(rb"[\w\x80-\xff]")
 
 
 class _Patch(NamedTuple):
-    """The ``hunks`` of a change, without line numbers or places, and its `file_changes.matching_digests`.
+    """A change's `file_changes.matching_digests`, and the ``parts`` by which a revert of some of it is recognised.
 
     There are no ``digests`` for a binary file, or if a partial clone lacks the file's content.
     """
 
     digests: set[str]
-    hunks: list[bytes]
+    parts: set[bytes]
+
+    @classmethod
+    def of(cls, change: Change, hunks: list[bytes]) -> _Patch:
+        # The lines around an edit may change before it is reverted. So a hunk counts without its place, and an edit
+        # also without its context, unless it is as common as a blank line or a bracket.
+        plain_hunks = file_changes.without_places(hunks)
+        edits = {edit.removesuffix(b"\n") for hunk in plain_hunks for edit in _EDIT.findall(hunk) if _WORD.search(edit)}
+        return cls(file_changes.matching_digests(change, hunks), {*plain_hunks, *edits})
 
 
 type _Patches = Mapping[Change, _Patch]
@@ -181,11 +193,7 @@ def _read_patches(repository: git.Access, histories: Iterable[_FileHistory]) -> 
             forwards += [each.combined for each in history.ranges()]
     backwards = [change.undone() for change in forwards]
     hunks_by_change = file_changes.hunks(repository, forwards + backwards)
-    # A hunk's place may get another name between a change and its revert. That must not hide the revert.
-    return {
-        change: _Patch(file_changes.matching_digests(change, hunks), file_changes.without_places(hunks))
-        for change, hunks in hunks_by_change.items()
-    }
+    return {change: _Patch.of(change, hunks) for change, hunks in hunks_by_change.items()}
 
 
 # ---- judging one file ----
@@ -236,7 +244,7 @@ def _has_revert_after(index: int, history: _FileHistory, patches: _Patches) -> b
     earlier_digests = {*patches[change].digests for change in earlier} | {history.reported.digest}
     reverts_whole_change = any(patch.digests & earlier_digests for patch in later_backwards)
 
-    earlier_hunks = {*patches[change].hunks for change in earlier}
-    reverts_hunk = any(earlier_hunks.intersection(patch.hunks) for patch in later_backwards)
+    earlier_parts = {*patches[change].parts for change in earlier}
+    reverts_part = any(patch.parts & earlier_parts for patch in later_backwards)
 
-    return restores_old_version or reverts_whole_change or reverts_hunk
+    return restores_old_version or reverts_whole_change or reverts_part

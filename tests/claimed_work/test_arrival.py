@@ -55,6 +55,17 @@ def test_a_revert_of_one_of_her_commits_takes_the_work_back(proposed, how):
     assert is_proved()
 
 
+def test_a_revert_is_seen_after_the_next_line_has_changed(proposed):
+    forge, holder, is_proved = proposed
+    forge.sh(MERGES["squash"].format("work"))
+    forge.change(11)
+    assert is_proved()
+    forge.change(10, text="src/a.txt")
+    assert not is_proved()
+    holder.sh("git fetch -q")
+    assert not holder.look()
+
+
 def test_a_clone_without_the_content_does_not_overlook_a_revert(proposed, tmp_path):
     forge, holder, _ = proposed
     forge.sh(MERGES["merge"].format("work") + " && git revert --no-edit work~")
