@@ -115,6 +115,14 @@ def switch(owner: Host, edits: str) -> None:
     owner.done("synapse-git", "team", "init", NAMESPACE, "--edits", edits)
 
 
+def remove_edits_setting(owner: Host) -> None:
+    """Take ``edits`` out of the owner's hub.toml, as in a team that has never chosen. Members follow a moment later."""
+    owner.stop_hub()
+    settings = Path(hub_process.state_dir(owner.env), "hub.toml")
+    settings.write_text(settings.read_text().replace('edits = "lock"\n', ""))
+    owner.done("synapse-git", "hub", "start")
+
+
 def edits_of(host: Host) -> str:
     """The team's setting ``edits``, as the host knows it."""
     (namespace,) = host.synapse("team", "status", "--json").json()["namespaces"]

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, join, start_team
+from tests.hub.team.hosts import NAMESPACE, PROMPTLY_S, Host, join, remove_edits_setting, start_team
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.hub
@@ -15,6 +15,8 @@ def bodies(host, agent=""):
 def test_each_machine_reaches_the_user_of_every_other_exactly_once(tmp_path):
     """The owner, a member that listens and one that does not, in a team that sends no outlines."""
     with Host(tmp_path, "a") as a, Host(tmp_path, "b") as b, Host(tmp_path, "c") as c:
+        start_team(a)
+        remove_edits_setting(a)
         assert join(b, *start_team(a)).code == 0
         assert join(c, *start_team(a), "--listen", "127.0.0.1:0").code == 0
         until(lambda: a.synapse("team", "status").out.count("(version") == 2, PROMPTLY_S)

@@ -212,7 +212,7 @@ def test_an_operator_sees_unloaded_settings_and_changes_of_members(team):
     member.stop_hub()
     until(lambda: 'members_connected{namespace="acme/api"} 0' in scrape(), RECONNECTED_S)
 
-    settings.write_text(settings.read_text() + 'edits = "warn"\n')
+    settings.write_text(settings.read_text().replace('edits = "lock"', 'edits = "warn"'))
     owner.done("synapse-git", "team", "remove", NAMESPACE, "b")
     assert 'edits = "warn"' in (state_of(owner) / "hub.toml.before").read_text()
     log = (state_of(owner) / "hub.log").read_text()

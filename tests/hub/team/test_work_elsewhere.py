@@ -3,7 +3,7 @@
 import pytest
 
 from synapse_git.base.errors import EXIT_CHECKOUT
-from tests.hub.team.hosts import switch
+from tests.hub.team.hosts import edits_of, remove_edits_setting, switch
 from tests.support.waiting import until
 
 REPORTED_S = 40
@@ -11,6 +11,8 @@ REPORTED_S = 40
 
 def test_conflicts_across_hosts_fails_with_advice_if_no_outlines_are_shared(team):
     owner, member = team
+    remove_edits_setting(owner)
+    until(lambda: edits_of(member) == "", REPORTED_S)
     for host in team:
         host.write("src/a.py", f"by {host.name}\n")
         found = host.synapse("conflicts", "--all-hosts")

@@ -82,7 +82,7 @@ def _with_owned_team(file: HubFile, body: TeamInitBody) -> HubFile:
                 f"To invite a machine: synapse-git team invite {texts.shell_operand(name)}. "
                 "Or name other remotes: --remote URL",
             )
-    before = known or Namespace(file.id)
+    before = known or Namespace(file.id, edits="lock")
     entry = msgspec.structs.replace(
         before,
         remotes=tuple(dict.fromkeys((*_kept_remotes(before, body), *body.remotes))),

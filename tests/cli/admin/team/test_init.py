@@ -22,7 +22,7 @@ def on_a_terminal(box, typed, *options):
 
 
 @pytest.mark.parametrize(
-    ("typed", "options", "edits"), [(b"\n", [], "warn"), (b"what\nLock\n", [], "lock"), (b"\n", ["--json"], "")]
+    ("typed", "options", "edits"), [(b"\n", [], "warn"), (b"what\nLock\n", [], "lock"), (b"\n", ["--json"], "lock")]
 )
 def test_only_a_new_team_asks_whether_edits_warn_or_lock(box, typed, options, edits):
     assert on_a_terminal(box, typed, *options) == 0
@@ -52,7 +52,7 @@ def test_members_keep_their_claims_when_the_listen_address_changes(box, tmp_path
         with socket.create_server(("127.0.0.1", 0)) as taken:
             before = invite(a)[0]
             refused = a.synapse(*INIT, "--edits", "warn", "--listen", f"127.0.0.1:{taken.getsockname()[1]}")
-            assert "cannot listen at" in refused.err and edits_of(a) == ""
+            assert "cannot listen at" in refused.err and edits_of(a) == "lock"
             assert a.synapse("team", "status", "--json").json()["shut"] == "" and invite(a)[0] == before
 
         place = f"127.0.0.1:{free_port()}"
