@@ -7,7 +7,7 @@ from pathlib import Path
 from tests.support.box import PROGRAMS, Box, Result
 from tests.support.console_examples import ROOT, sections_of
 
-_SECTIONS = sections_of((ROOT / "docs/how-to/team.md").read_text(), 2)
+_SECTIONS = sections_of((ROOT / "docs/how-to/git-host.md").read_text(), 2)
 
 
 def _blocks(section: str) -> list[str]:
