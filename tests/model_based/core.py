@@ -1,4 +1,4 @@
-"""The base class of state machines that run the hub's pure core without a hub or a database."""
+"""Run the hub's pure core without a hub or a database, by itself or as the base class of a state machine."""
 
 from hypothesis.stateful import RuleBasedStateMachine
 
@@ -9,7 +9,7 @@ from synapse_hub.core.state import State, apply_all
 from synapse_hub.journal.rows_and_snapshots import GENESIS, Record, seal
 
 
-class CoreMachine(RuleBasedStateMachine):
+class Core:
     """Drives `decide` and `apply`. Each event is encoded as a journal row and decoded before it is applied."""
 
     def __init__(self) -> None:
@@ -26,3 +26,7 @@ class CoreMachine(RuleBasedStateMachine):
             self.rows.append(seal(event, len(self.rows) + 1, 1, "batch", previous))
         self.state = apply_all(self.state, [row.event() for row in self.rows[first:]])
         return outcome
+
+
+class CoreMachine(Core, RuleBasedStateMachine):
+    """A `Core` to which a subclass adds rules."""

@@ -91,13 +91,15 @@ class ClaimGranted(Event, frozen=True, tag="claim_granted"):
     """A new claim, a renewal or a takeover after expiry, as ``cause`` says. Spec: INV-EF-1.
 
     If ``part_of`` is set, ``claim`` has the paths that were forced out of that task's claim. The next event releases or
-    revokes it. ``freed`` has the paths that the holder has given up with this grant.
+    revokes it. ``freed`` has the paths that leave the claim with this grant. The holder has given them up, unless they
+    are lockable files and ``taken_by`` has taken them over.
     """
 
     claim: Claim
     cause: str
     part_of: str = ""
     freed: tuple[WirePath, ...] = ()
+    taken_by: str = ""
 
 
 class LeaseExtended(TaskEvent, frozen=True, tag="lease_extended"):
@@ -121,7 +123,7 @@ class ClaimReleased(EndEvent, frozen=True, tag="claim_released"):
 
     If ``forced``, the task keeps its checkpoint. That usually means that ``by`` took the claim away, and
     ``reason_text`` says why. `ended` also sets ``forced``, only to keep the checkpoint. With ``merged``, the claim
-    has ended because its work is in the base branch.
+    has ended because its work is in the base branch. With ``taken_by``, that colleague has taken its files over.
     """
 
     owner: str
@@ -129,6 +131,7 @@ class ClaimReleased(EndEvent, frozen=True, tag="claim_released"):
     forced: bool = False
     reason_text: str = ""
     merged: bool = False
+    taken_by: str = ""
 
 
 class TaskUpdated(TaskEvent, frozen=True, tag="task_updated"):

@@ -40,7 +40,7 @@ def decide_takeover(state: State, command: TakeOver, now: float) -> Outcome:
         listed = {path: fold(from_wire(path)) for path in held.paths}
         taken = [path for path, key in listed.items() if key in wanted and held.yields(key, lines[key].builds_on)]
         if taken:
-            part, leaving = narrowed_to(held, taken, held.epoch), _without(remaining, held, taken, now)
+            part, leaving = narrowed_to(held, taken, held.epoch), _without(remaining, held, taken, command.agent, now)
             parts.append(part)
             events += [leaving, notices.taken_over(state, part, command.agent, now)]
             remaining = apply(remaining, leaving)
@@ -71,7 +71,9 @@ def decide_release(state: State, command: ReleaseClaim, now: float) -> Outcome:
     rest = state.claims.get(held.key)
     given_up = set(held.paths) - set(rest.paths if rest else ())
     for part in _last_holders(narrowed_to(held, [*given_up], held.epoch).earlier):
-        if claim := _returned(state, part, now):
+        # Ana has taken her file back from Ben, whose part was dropped since. Her release must not return it to her.
+        is_own = machine_of(part.owner) == machine_of(held.owner)
+        if not is_own and (claim := _returned(state, part, now)):
             events.append(ClaimGranted(at=now, claim=claim, cause="returned"))
             state = apply(state, events[-1])
     return Decided(events, outcome.answer)
@@ -96,12 +98,12 @@ def _other_paths(claim: Claim, paths: Collection[WirePath]) -> list[WirePath]:
     return [path for path in claim.paths if fold(from_wire(path)) not in folded]
 
 
-def _without(state: State, held: Claim, taken: Sequence[WirePath], now: float) -> Event:
+def _without(state: State, held: Claim, taken: Sequence[WirePath], taker: str, now: float) -> Event:
     """Return the event that takes files out of a claim. No cached lease covers them, so there is no delay."""
     if kept := _other_paths(held, taken):
         rest = narrowed_to(held, kept, state.epoch + 1)
-        return ClaimGranted(at=now, claim=rest, cause="narrowed", freed=tuple(taken))
-    return released(held, now)
+        return ClaimGranted(at=now, claim=rest, cause="narrowed", freed=tuple(taken), taken_by=taker)
+    return replace(released(held, now), taken_by=taker)
 
 
 def _latest(earlier: Sequence[Claim]) -> tuple[Claim, ...]:

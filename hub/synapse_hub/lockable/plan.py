@@ -6,6 +6,7 @@ no I/O. Spec: INV-LK-1
 
 import hashlib
 import itertools
+import math
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
@@ -45,6 +46,7 @@ class ProjectClaims(NamedTuple):
         proved: the files whose reported versions this machine has found in their base. A key is the task and the epoch
             of a claim, or of a part that another has taken over.
         undecided: the held files that must not be freed yet, since a clone that may have changed them was never read.
+        now: the Unix time.
     """
 
     claims: Sequence[Claim] = ()
@@ -54,6 +56,7 @@ class ProjectClaims(NamedTuple):
     merged: Collection[ClaimPath] = ()
     proved: Mapping[tuple[str, int], Collection[ClaimPath]] = {}
     undecided: Collection[ClaimPath] = ()
+    now: float = math.inf
 
     def proved_of(self, claim: Claim) -> tuple[ClaimPath, ...]:
         proved = self.proved.get((claim.task_id, claim.epoch), ())
@@ -237,7 +240,8 @@ def _room_in(claim: Claim | None) -> int:
 def _renewal(claim: Claim, changes: ChangesByPath, known: ProjectClaims) -> Iterator[TakeFiles]:
     """Yield a request that renews the claim, if one of its files was changed long after the last renewal."""
     newest = max((*of_path for of_path in changes.values()), key=lambda change: change.made_at, default=None)
-    if newest and newest.made_at > claim.granted_at + known.clock_ahead_s + _RENEW_EVERY_S:
+    # After the clock was set back, a change may seem to be from the future. No renewal would ever catch up with it.
+    if newest and min(newest.made_at, known.now) > claim.granted_at + known.clock_ahead_s + _RENEW_EVERY_S:
         yield TakeFiles(claim.task_id, tuple(path for path in changes if newest in changes[path]), newest.place)
 
 

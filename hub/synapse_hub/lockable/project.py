@@ -262,7 +262,7 @@ class ProjectReconciler:
             replaced = {path: one.versions for path, one in stored.replaced.items()}
             ahead_s = now - self._services.hub.now()
             self.known = ProjectClaims(
-                word.claims, ahead_s, [*stored.ends], replaced, {*stored.merged}, proved, undecided
+                word.claims, ahead_s, [*stored.ends], replaced, {*stored.merged}, proved, undecided, now
             )
             self.live = plan.live_changes([*changes, *self._announced], self.known)
             if word.is_current:

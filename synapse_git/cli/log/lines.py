@@ -22,10 +22,16 @@ Event = Mapping[str, Any]
 
 
 # The keys of an event whose values can be the name of an agent or of the user.
-_NAME_KEYS = ("agent", "owner", "by", "to", "sender", "giver")
+_NAME_KEYS = ("agent", "owner", "by", "to", "sender", "giver", "taken_by")
 
 
-_GRANT_VERBS = {"renewed": "renewed", "taken_over": "took over", "inherited": "resumed", "narrowed": "kept only"}
+_GRANT_VERBS = {
+    "renewed": "renewed",
+    "taken_over": "took over",
+    "inherited": "resumed",
+    "narrowed": "kept only",
+    "returned": "got files back from a colleague who gave up, and now holds",
+}
 _MEMBER_VERBS = {"joined": "joined", "left": "left", "removed": "was removed from"}
 
 
@@ -36,7 +42,8 @@ def in_words(event: Event, reader: Reader) -> str:
     # Hide the events of the test agents that `synapse-git doctor` creates.
     if any(str(name).startswith(agent_names.PROOF) for name in names):
         return ""
-    if event.get("report"):
+    # The cause "amended" only changes to whom a lockable file would return.
+    if event.get("report") or event.get("cause") == "amended":
         return ""
     return WORDS.get(event["kind"], _unknown)(_with_reader_names(event, reader))
 
@@ -76,12 +83,18 @@ def date(instant: float) -> str:
 
 def _granted(event: Event) -> str:
     claim = event["claim"]
+    if event.get("taken_by"):
+        return _taken_over(event["taken_by"], claim["owner"], event["freed"])
     about = f"{texts.task(claim['task_id'])}, epoch {claim['epoch']}"
     verb = _GRANT_VERBS.get(event["cause"], "claimed")
     # If a holder releases some of a claim's paths, the claim is granted again with the others.
     if freed := event.get("freed"):
         verb = f"released {files(freed, claim['worktree'])}, and now holds"
     return f"{claim['owner']} {verb} {output.paths(claim)} ({about}){_note_suffix(claim)}"
+
+
+def _taken_over(taker: str, holder: str, paths: Sequence[repo_paths.WirePath]) -> str:
+    return f"{taker} took {files(paths, '')} over from {holder}, by building on that version"
 
 
 def _note_suffix(item: Event) -> str:
@@ -95,6 +108,8 @@ def _ended_claim(event: Event) -> str:
 
 
 def _released(event: Event) -> str:
+    if event.get("taken_by"):
+        return _taken_over(event["taken_by"], event["owner"], event["paths"])
     if event.get("merged") or (event.get("forced") and event["by"] != event["owner"]):
         return _revoked(event)
     released = f"{event['by']} released {_ended_claim(event)}"

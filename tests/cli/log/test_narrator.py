@@ -100,3 +100,20 @@ def test_an_edit_by_an_unknown_writer_names_only_an_explicit_claim():
 
     assert log_lines(changed("auto:1")) == ["a changed after an edit by claude-1; the writer is unknown"]
     assert "held by claude-1 (task login)" in log_lines(changed("login"))[0]
+
+
+def test_a_takeover_of_a_lockable_file_is_not_described_as_a_release():
+    narrowed = granted(0, PERSON, "lockable:1", "b.png") | {"freed": ["a.png"], "taken_by": "b/ben"}
+    narrowed["claim"]["epoch"] = 2
+    ended = released(1, "b/ben", "lockable:2", paths=["a.png"], taken_by=PERSON)
+    assert log_lines(narrowed, ended) == [
+        "b/ben took a.png over from you, by building on that version",
+        "you took a.png over from b/ben, by building on that version",
+    ]
+
+
+def test_the_return_of_a_lockable_file_has_a_line_and_a_dropped_holder_has_none():
+    event = granted(0, PERSON, "lockable:1", "a.png")
+    event["claim"]["epoch"] = 2
+    (line,) = log_lines(event | {"cause": "returned"}, event | {"cause": "amended"})
+    assert line.startswith("you got files back from a colleague who gave up, and now holds a.png")

@@ -33,6 +33,7 @@ from synapse_hub.core.state import apply_all
 from synapse_hub.peers.joining import LocalRepository
 from synapse_hub.service.callers import of_user
 from synapse_hub.service.services import Services
+from synapse_hub.service.team import claim_work
 from synapse_hub.service.team.claim_records import paths_of
 
 
@@ -107,7 +108,12 @@ async def take_away(services: Services, held: Sequence[Claim], reason: str) -> l
 
 async def take_from_machine(services: Services, namespace: str, hub: str, reason: str) -> list[str]:
     """End the claims of the machine ``hub`` in a team that this hub owns. Returns the tasks that have ended."""
-    claims = (claim for claim in services.hub.state.claims.values() if claim.namespace == namespace)
+    claims = [claim for claim in services.hub.state.claims.values() if claim.namespace == namespace]
+    # A lockable file that was taken over from that machine must not return to it.
+    for claim in claims:
+        for part in claim.earlier:
+            if part.owner.startswith(f"{hub}/"):
+                await claim_work.drop_earlier(services, claim, part.epoch, [*map(from_wire, part.paths)])
     # Go by the holder's name. After a handoff to an agent that has never held a claim, the principal is the giver's.
     held = [claim for claim in claims if claim.owner.startswith(f"{hub}/")]
     return await take_away(services, held, reason)
