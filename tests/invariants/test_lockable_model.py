@@ -1,50 +1,32 @@
-"""Random plays around lockable files, on three machines with real hubs and hooks.
+"""Random plays around lockable files, on three machines with real Git, hooks and hubs.
 
-No two machines commit one file while the team's owner is up and the first change is unmerged, and no claim outlives its
-work.
-
-Each change appends a unique line, a `Mark`, to a picture. The oracle asks Git where each mark is: in a checkout, a
-stash, a branch or main. It knows nothing of reports, proofs of merges, or postponed claims.
+After each move, everybody fetches and the hubs settle. Then the claims and the alerts must be as the `Oracle` says.
 """
 
 import random
 from collections import Counter
 from contextlib import ExitStack
-from typing import NamedTuple
 
 import pytest
 
 from synapse_git.client import hub_client
+from synapse_git.views import claim_alerts
 from tests.faults.scale import times, variants
 from tests.hub.guard.claims.claimed_clones import MERGES
 from tests.hub.team.hosts import Host, heard, invite, join, origin, start_team
-from tests.support.waiting import settle, until
+from tests.invariants.lockable_oracle import Oracle, Version, versions_in
+from tests.support.waiting import settle
 
 PICTURES = ("boat.png", "dock.png", "gull.png")
-STEPS = times(15, 40)
+FIRST_VERSIONS = [Version("nobody", path, "0") for path in PICTURES]
+STEPS = times(20, 50)
 # How often each move is chosen, if it is possible.
-MOVES = {"commit": 9, "merge": 9, "discard": 5, "stash": 5, "pop_stash": 5, "new_branch": 5, "save": 4}
-MOVES |= dict.fromkeys(("switch", "delete_branch", "drop_stash", "stop_owner", "stop_member"), 2)
-MOVES |= dict.fromkeys(("fetch", "push", "pull", "commit_without_a_hub", "come_back"), 1)
-
-
-class Mark(NamedTuple):
-    """One change of a picture. ``machine`` is the name of the machine that made it."""
-
-    machine: str
-    path: str
-    step: str
-
-
-def parse_marks(text):
-    return {Mark(*line.split()[1:]) for line in text.splitlines() if line.startswith("mark ")}
+MOVES = {"commit": 14, "push": 14, "go_on": 10, "save": 10, "merge": 4, "pop_stash": 4, "stash": 3, "discard": 3}
+MOVES |= dict.fromkeys(("new_branch", "switch", "delete_branch", "pull"), 2)
+MOVES |= dict.fromkeys(("drop_stash", "close", "save_without_a_hub", "save_without_the_owner"), 1)
 
 
 class Machine(Host):
-    """A user's machine. While it is down, its hub is stopped and its user does nothing."""
-
-    is_up = True
-
     def sh(self, script):
         return self.done("sh", "-ec", script)
 
@@ -53,21 +35,22 @@ class Machine(Host):
         return self.run("sh", "-ec", script).code == 0
 
     def branches(self):
-        names = self.sh("git for-each-ref --format='%(refname:short)' refs/heads").split()
-        return [name for name in names if name != "main"]
+        return self.sh("git for-each-ref --format='%(refname:short)' 'refs/heads/*-*'").split()
 
-    def marks_on_main(self):
-        """The marks on main, as this machine has last fetched it."""
-        return parse_marks(self.sh("git grep -h '' origin/main -- '*.png'"))
+    def changed(self, revisions="HEAD"):
+        return self.sh(f"git diff --name-only {revisions}").split()
 
-    def own_marks(self):
-        """This machine's marks in its checkout, its stashes, and its local and pushed branches."""
-        revisions = "$(git for-each-ref --format='%(objectname)'; git stash list --format=%H)"
-        marks = parse_marks(self.sh(f"cat *.png; git grep -h '' {revisions} -- '*.png'"))
-        return {mark for mark in marks if mark.machine == self.name}
+    def versions_at(self, revision, path="*.png"):
+        return versions_in(self.sh(f"git grep -ah '' {revision} -- '{path}'"))
 
-    def is_clean(self):
-        return not self.sh("git status --porcelain")
+    def fetch_and_list_versions(self):
+        """List the versions in the checkout, in the tips of all branches, and in each stash's own changes."""
+        script = """
+        git fetch -q --prune; cat *.png
+        git grep -ah '' $(git for-each-ref --format='%(objectname)' refs/heads refs/remotes) -- '*.png'
+        for stash in $(git stash list --format=%H); do git diff --text $stash^ $stash | grep -a '^+'; done
+        """
+        return versions_in(self.sh(script))
 
 
 class Play:
@@ -77,20 +60,13 @@ class Play:
         self.random = random.Random(seed)
         self.forge, self.machines = forge, machines
         self.owner, *self.members = machines
+        self.oracle = Oracle(FIRST_VERSIONS)
         self.story = [f"seed {seed}"]
         self.counts = Counter()
-        self.pictures = PICTURES
-        # The marks whose merge no running machine had fetched at the last check of the claims.
-        self.work = set()
-        # The unmerged marks for which their machine must hold a claim.
-        self.protected = set()
-        # The marks that were made while the owner was down, and whose claim must follow.
-        self.awaiting_owner = set()
-        # The name of each claimed picture's holder: as the owner last listed them, and as each machine last heard.
+        # The name of each claimed picture's holder, as the owner last listed them.
         self.holders = {}
-        self.known_holders = {machine: {} for machine in machines}
-        # The names of the members that went down after the owner, and so could not report their last moves.
-        self.unreported = set()
+        # The branches on the forge, each with the machine that has pushed it.
+        self.pushed = {}
 
     def tell(self, *words):
         self.story.append(" ".join(words))
@@ -98,49 +74,47 @@ class Play:
     def require(self, is_true, complaint):
         assert is_true, "\n".join([complaint, *self.story])
 
-    def running(self):
-        return [machine for machine in self.machines if machine.is_up]
+    # ---- the moves ----
 
-    def change(self, machine):
-        mark = Mark(machine.name, self.random.choice(self.pictures), str(len(self.story)))
-        self.tell("  of", mark.path)
-        with (machine.repo / mark.path).open("a") as picture:
-            print("mark", *mark, file=picture)
-        return mark
+    def save(self, machine, path=None):
+        # People mostly keep off the files of others.
+        weights = [5 if self.holders.get(picture, machine.name) == machine.name else 1 for picture in PICTURES]
+        version = Version(machine.name, path or self.random.choices(PICTURES, weights)[0], str(len(self.story)))
+        self.tell("  saves", *version[1:])
+        self.oracle.saved(version, *machine.versions_at("HEAD", version.path))
+        machine.write(version.path, str(version))
 
-    def expect_claim_if_free(self, machine, mark):
-        holder = self.known_holders[machine].get(mark.path, machine.name)
-        if holder == machine.name:
-            (self.protected if self.owner.is_up else self.awaiting_owner).add(mark)
+    def save_without_a_hub(self, machine):
+        machine.stop_hub()
+        self.save(machine)
+        self.restart(machine)
 
-    def save(self, machine):
-        self.expect_claim_if_free(machine, self.change(machine))
+    def save_without_the_owner(self, _machine):
+        self.owner.stop_hub()
+        for member in self.members:
+            self.save(member)
+        self.restart(self.owner)
+
+    def restart(self, machine):
+        machine.done("synapse-git", "hub", "start")
+        for member in self.members if machine is self.owner else ():
+            heard(member)
+
+    def go_on(self, machine):
+        """Start a branch from a colleague's pushed one, and change one of its pictures."""
+        branch = self.random.choice([branch for branch, pusher in self.pushed.items() if pusher is not machine])
+        self.tell("  from", branch)
+        self.new_branch(machine, f"origin/{branch}")
+        self.save(machine, self.random.choice(machine.changed("origin/main...HEAD") or PICTURES))
 
     def commit(self, machine):
-        mark = self.change(machine)
-        ended = machine.git("commit", "-qm", f"step {mark.step}", mark.path)
-        if ended.code:
-            self.tell("  refused")
-            self.counts["refused"] += 1
-            holder = self.known_holders[machine].get(mark.path, machine.name)
-            self.require("SCOPE_CONFLICT" in ended.text, ended.text)
-            self.require(holder != machine.name, f"nobody else holds the file:\n{ended.text}")
-        elif self.owner.is_up:
-            self.counts["committed"] += 1
-            rivals = [other for other in self.protected if other.path == mark.path and other.machine != mark.machine]
-            self.require(not rivals, f"the commit passed although {rivals} is unmerged:\n{ended.text}")
-            self.protected.add(mark)
-        else:
-            self.counts["committed in an outage"] += 1
-            self.expect_claim_if_free(machine, mark)
-
-    def commit_without_a_hub(self, member):
-        """The hub has ended, and the commit's hook starts it again."""
-        member.stop_hub()
-        self.commit(member)
+        is_held = any(self.holders.get(path, machine.name) != machine.name for path in machine.changed())
+        ended = machine.git("commit", "-qam", f"step {len(self.story)}")
+        self.require(bool(ended.code) == is_held, f"the commit must be refused only for a held file:\n{ended.text}")
+        self.counts["refused" if is_held else "committed"] += 1
 
     def discard(self, machine):
-        machine.sh("git restore .")
+        machine.sh("git reset -q --hard")
 
     def stash(self, machine):
         machine.sh("git stash -q")
@@ -151,193 +125,116 @@ class Play:
     def drop_stash(self, machine):
         machine.sh("git stash drop -q")
 
+    def new_branch(self, machine, start="origin/main"):
+        machine.attempt(f"git switch -q --no-track -c {machine.name}-{len(self.story)} {start}")
+
     def switch(self, machine):
         branch = self.random.choice(machine.branches())
         self.tell("  to", branch)
         machine.attempt(f"git switch -q {branch}")
 
-    def new_branch(self, machine):
-        self.fetch(machine)
-        machine.attempt(f"git switch -q --no-track -c {machine.name}-{len(self.story)} origin/main")
-
     def delete_branch(self, machine):
-        """Delete a branch that is not checked out. Sometimes its pushed copy stays."""
+        """Delete a branch, unless it is checked out. Its pushed copy stays."""
         branch = self.random.choice(machine.branches())
         self.tell("  named", branch)
-        self.new_branch(machine)
-        if machine.attempt(f"git branch -qD {branch}") and self.random.random() < 0.7:
-            self.tell("  also on the forge")
-            machine.attempt(f"git push -q origin :{branch}")
-
-    def fetch(self, machine):
-        machine.sh("git fetch -q --prune")
+        machine.attempt(f"git branch -qD {branch}")
 
     def pull(self, machine):
-        self.fetch(machine)
         machine.sh("git rebase -q origin/main || git rebase --abort")
 
     def push(self, machine):
-        machine.attempt("git push -qfu origin HEAD")
+        machine.sh("git push -qfu origin HEAD")
+        self.pushed[machine.sh("git branch --show-current").strip()] = machine
 
-    def merge(self, machine):
-        """The machine pushes, and the forge merges any pushed branch, unless it conflicts. Then somebody fetches."""
-        self.push(machine)
+    def merge(self, _machine):
+        """The forge merges a pushed branch and deletes it, unless it conflicts."""
+        branch, method = self.random.choice([*self.pushed]), self.random.choice([*MERGES])
+        self.tell("  of", branch, "by", method)
         self.forge.sh("git fetch -q --prune")
-        branches = self.forge.sh("git branch -r --no-merged main --format='%(refname:short)'").split()
-        if not branches:
-            return
-        branch, method = self.random.choice(branches), self.random.choice([*MERGES])
-        if self.forge.attempt(MERGES[method].format(branch)):
-            self.forge.sh(f"git push -q origin main :{branch.removeprefix('origin/')}")
-            fetcher = self.random.choice(self.running())
-            self.tell("  of", branch, "by", method, "is fetched by", fetcher.name)
-            self.fetch(fetcher)
-        else:
+        if not self.forge.attempt(MERGES[method].format(f"origin/{branch}")):
+            self.tell("  conflicts")
             self.forge.sh("git rebase --abort || true; git reset -q --hard; git switch -q main")
+            return
+        self.forge.sh(f"git push -q origin main :{branch}")
+        del self.pushed[branch]
+        self.oracle.arrived(self.forge.versions_at("main"))
 
-    def stop_owner(self, owner):
-        self.counts["outages"] += 1
-        owner.is_up = False
-        owner.stop_hub()
+    def close(self, _machine):
+        branch = self.random.choice([*self.pushed])
+        self.tell("  of", branch)
+        self.forge.sh(f"git push -q origin :{branch}")
+        del self.pushed[branch]
 
-    def stop_member(self, member):
-        self.counts["outages"] += 1
-        member.is_up = False
-        member.stop_hub()
-        if not self.owner.is_up:
-            self.unreported.add(member.name)
-
-    def come_back(self, machine):
-        machine.is_up = True
-        settle(machine)
+    def give_up_all(self, machine):
+        machine.sh("git reset -q --hard; git stash clear; git switch -q main")
+        machine.done("git", "branch", "-qD", *machine.branches())
+        self.forge.sh("git push -q --prune origin 'refs/heads/*:refs/heads/*'")
 
     def possible_moves(self, machine):
-        """Leave out the moves that would do nothing, and keep one machine running."""
-        if not machine.is_up:
-            return ["come_back"]
-        impossible = {"come_back"}
-        impossible |= {"stop_member", "commit_without_a_hub"} if machine is self.owner else {"stop_owner"}
-        impossible |= {"discard", "stash"} if machine.is_clean() else {"pop_stash", "pull"}
+        """Leave out the moves that would do nothing."""
+        impossible = {"pop_stash", "pull", "go_on"} if machine.changed() else {"commit", "discard", "stash"}
         if not machine.sh("git stash list"):
             impossible |= {"pop_stash", "drop_stash"}
-        if not machine.sh("git rev-list origin/main..HEAD"):
-            impossible |= {"merge", "push"}
-        if len(self.running()) == 1:
-            impossible |= {"stop_owner", "stop_member"}
+        if not machine.sh(f"git rev-list HEAD --not origin/main --remotes='origin/{machine.name}-*'"):
+            impossible.add("push")
+        if not self.pushed:
+            impossible |= {"merge", "close"}
+        if set(self.pushed.values()) <= {machine}:
+            impossible.add("go_on")
         return [move for move in MOVES if move not in impossible]
 
-    def reconnect(self):
-        """Wait until each running member is connected to the owner."""
-
-        def connected():
-            peers = self.owner.synapse("team", "status", "--json").json()["peers"]
-            return {peer["id"] for peer in peers if peer["connected"]}
-
-        members = [member for member in self.members if member.is_up]
-        for member in members:
-            self.unreported.discard(member.name)
-            if member.name not in connected():
-                heard(member)
-        until(lambda: connected() >= {member.name for member in members})
+    # ---- the check ----
 
     def read_holders(self):
         holders = {}
         for claim in hub_client.claims(self.owner.env):
-            if claim["status"] == "revoked":
-                continue
             machine, slash, _ = claim["owner"].partition("/")
-            holders |= dict.fromkeys(claim["paths"], machine if slash else self.owner.name)
+            name = machine if slash else self.owner.name
+            for path in claim["paths"] if claim["status"] != "revoked" else ():
+                self.require(holders.setdefault(path, name) == name, f"{path} has two holders")
         return holders
 
-    def faults(self, work, contested):
-        """Compare the claims with ``work``, the marks whose merge no running machine has fetched.
-
-        Somebody must hold each path in ``contested``.
-        """
-        holders = self.holders
-        found = [f"{mark} is not claimed" for mark in self.protected if holders.get(mark.path) != mark.machine]
-        found += [f"nobody has claimed {path}" for path in contested - holders.keys()]
-        changed = {(mark.machine, mark.path) for mark in work}
-        for path, holder in holders.items():
-            if (holder, path) not in changed and holder not in self.unreported:
-                found.append(f"{holder}'s claim on {path} has outlived its work")
-        return found
-
-    def follow_up_outage(self, work):
-        """Expect a claim for each change from the owner's outage. Return the free paths that several machines want."""
-        contested = set()
-        running = {machine.name for machine in self.running()}
-        for mark in [mark for mark in self.awaiting_owner if mark.machine in running]:
-            self.awaiting_owner.remove(mark)
-            contenders = {other.machine for other in work if other.path == mark.path}
-            contenders.add(self.holders.get(mark.path, mark.machine))
-            if contenders == {mark.machine}:
-                self.counts["claimed after an outage"] += 1
-                self.protected.add(mark)
-            elif mark.path not in self.holders:
-                contested.add(mark.path)
-        return contested
-
     def check(self):
-        """Let the hubs act on the last move, and check the owner's claims with the oracle."""
-        marks = {*machine.own_marks() for machine in self.machines}
-        merged = self.forge.marks_on_main()
-        unmerged = marks - merged
-        self.protected &= unmerged
-        self.awaiting_owner &= unmerged
-        if not self.owner.is_up:
-            settle(*self.running())
-            return
-        work = marks - {*machine.marks_on_main() for machine in self.running()}
-        self.reconnect()
-        contested = self.follow_up_outage(work)
-        before = self.holders
+        oracle = self.oracle
+        oracle.present = {machine.name: machine.fetch_and_list_versions() for machine in self.machines}
+        settle(*self.machines)
+        before, self.holders = self.holders, self.read_holders()
+        self.tell("  held:", str(self.holders))
+        alerts = {machine.name: claim_alerts.read(machine.env) for machine in self.machines}
+        for path in PICTURES:
+            holder, possible = self.holders.get(path), oracle.possible_holders(path, before.get(path))
+            self.require(holder in (possible or {None}), f"{path} is held by {holder}, and not by one of {possible}")
+            for name in alerts:
+                shown = [alert.problem for alert in alerts[name] if alert.path == path]
+                if oracle.needs_alert(name, path, holder):
+                    self.counts["alerts"] += 1
+                    self.require(shown, f"{name} has no alert for {path}")
+                elif not oracle.has_rivals(name, path):
+                    self.require(not shown, f"{name} has a needless alert for {path}: {shown}")
+            if path in before and holder != before[path]:
+                self.counts[
+                    "taken over" if oracle.change(before[path], path) else "passed on" if holder else "freed"
+                ] += 1
 
-        def agrees():
-            settle(*self.running(), *self.running())
-            self.holders = self.read_holders()
-            return not self.faults(work, contested)
-
-        try:
-            until(agrees)
-        except AssertionError as error:
-            self.require(False, "\n".join([str(error), *self.faults(work, contested)]))
-        settle(*self.running())
-        just_merged = {(mark.path, mark.machine) for mark in (self.work - work) & merged}
-        for claim in before.items() - self.holders.items():
-            self.counts["freed by a merge" if claim in just_merged else "freed otherwise"] += 1
-        self.work = work
-        self.known_holders |= dict.fromkeys(self.running(), self.holders)
-
-    def give_up_all_work(self):
-        self.tell("all come back, and give up their work")
-        for machine in self.machines:
-            if not machine.is_up:
-                self.come_back(machine)
-        self.check()
-        for machine in self.machines:
-            machine.sh("git reset -q --hard; git stash clear; git switch -q main")
-            machine.done("git", "branch", "-qD", *machine.branches())
-        self.forge.sh("git push -q --prune origin 'refs/heads/*:refs/heads/*'")
-        for machine in self.machines:
-            self.fetch(machine)
-        self.check()
-
-    def play(self, machine, move):
+    def play(self, machine, move, *arguments):
         self.tell(machine.name, move)
-        getattr(self, move)(machine)
+        getattr(self, move)(machine, *arguments)
         self.check()
 
     def open(self):
-        """Let two machines contend for one picture, so that even a short play has a refusal and freed claims."""
-        first, second = self.random.sample(self.machines, 2)
-        self.pictures = PICTURES[:1]
+        """Let all machines want one picture, so that even a short play has a refusal, a takeover and a return."""
+        first, second, third = self.random.sample(self.machines, 3)
+        self.play(first, "save", PICTURES[0])
+        self.play(third, "save", PICTURES[0])
+        self.play(third, "commit")
         self.play(first, "commit")
-        self.play(second, "commit")
-        self.play(first, "merge")
-        self.play(second, "save")
+        self.play(first, "push")
+        self.play(second, "go_on")
         self.play(second, "discard")
-        self.pictures = PICTURES
+        self.require(self.holders == {PICTURES[0]: first.name}, "the picture has not returned")
+        self.play(second, "go_on")
+        self.play(second, "commit")
+        self.play(second, "push")
 
     def run(self):
         self.open()
@@ -346,11 +243,8 @@ class Play:
             moves = self.possible_moves(machine)
             (move,) = self.random.choices(moves, [MOVES[move] for move in moves])
             self.play(machine, move)
-        # The claims that the clean-up ends would prove nothing about the play.
-        counts = self.counts.copy()
-        self.give_up_all_work()
-        self.require(not self.holders, f"{self.holders} remain")
-        return counts
+        for machine in self.machines:
+            self.play(machine, "give_up_all")
 
 
 @pytest.fixture
@@ -359,8 +253,8 @@ def forge(box, tmp_path):
     with Machine(tmp_path, "forge") as forge:
         forge.done("git", "clone", "-q", origin(box), ".")
         forge.write(".gitattributes", "*.png lockable\n")
-        for path in PICTURES:
-            forge.write(path, f"{path}\n")
+        for version in FIRST_VERSIONS:
+            forge.write(version.path, str(version))
         forge.sh("git add .; git commit -qm pictures; git push -q")
         yield forge
 
@@ -383,8 +277,9 @@ def machines(forge, tmp_path):
 
 @pytest.mark.hub
 @pytest.mark.parametrize("seed", variants(range(20), short=[0, 1]))
-def test_one_machine_at_a_time_commits_a_lockable_file_and_no_claim_outlives_its_work(forge, machines, seed):
+def test_inv_lk_1_one_machine_with_a_change_holds_a_file_and_the_others_are_warned(forge, machines, seed):
     play = Play(forge, machines, seed)
-    counts = play.run()
-    print(*play.story, dict(counts), sep="\n")
-    assert counts["refused"] and counts["freed by a merge"] and counts["freed otherwise"], counts
+    play.run()
+    print(*play.story, dict(play.counts), sep="\n")
+    assert not play.holders
+    assert all(play.counts[what] for what in ("refused", "taken over", "passed on", "freed", "alerts")), play.counts
