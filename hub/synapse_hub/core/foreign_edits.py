@@ -115,6 +115,9 @@ def _attribute_change(checkout: JudgedCheckout, seen: SeenChange, claim: Claim) 
     # `synapse-git land` claims a worktree while it merges the branch. The tests that it runs may write files there.
     if claim.kind is ClaimKind.LANDING:
         return None
+    # A lockable claim is another machine's, so discarding a change here cannot cost its holder anything.
+    if claim.is_lockable and seen.restored:
+        return None
     # ``activity.foreign`` has the paths whose last change violated a claim.
     takes_back_a_foreign_edit = seen.restored and seen.path in checkout.activity.foreign
     # Ignore a change that is older than the claim, and one that only reverts a foreign edit.

@@ -392,7 +392,8 @@ class Clone:
 
     def _counts(self, save: Save) -> bool:
         """Return false for a change from before the clone joined its project."""
-        if save.at >= self.ledger.joined_at:
+        # A commit's time is in whole seconds.
+        if save.at >= int(self.ledger.joined_at):
             return True
         path = claim_path(self.here, save.file.path)
         return path in self._scope.inherited or any(ClaimsByPath(self._scope.lost).on(path))

@@ -494,6 +494,7 @@ def test_letter_case_is_ignored_where_git_ignores_it(team):
     sh(member, "echo more >>Gull.png; git commit -qam gull; git push -qu origin HEAD; echo more >>dock.png")
     assert settled(owner, member) == {"gull.png", "dock.png"}
     refused(owner.commit("Gull.png", "ana"))
+    owner.done("git", "reset", "-q", "--hard")
     on_the_forge(owner, "git merge -q --squash origin/draw; git commit -qm squashed")
     owner.done("git", "fetch", "-q")
     assert settled(owner, member) == {"dock.png"}
@@ -594,3 +595,13 @@ def test_changes_from_before_the_join_claim_nothing(box, tmp_path):
         assert settled(member, member) == {"boat.png"}
         allowed(join(member, *start_team(owner)))
         assert not settled(owner, member)
+
+
+def test_a_commit_that_comes_back_from_a_reset_is_claimed_again(team):
+    owner, member = team
+    sh(member, "echo more >>boat.png; git commit -qam boat")
+    assert settled(owner, member) == {"boat.png"}
+    member.done("git", "reset", "-q", "--hard", "HEAD~")
+    assert not settled(owner, member)
+    member.done("git", "reset", "-q", "--hard", "ORIG_HEAD")
+    assert settled(owner, member) == {"boat.png"}
