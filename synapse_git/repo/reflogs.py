@@ -1,6 +1,7 @@
 """Read whole reflogs through Git. If you need only the newest entries, `refs` has cheaper functions."""
 
 import os
+import re
 from collections import defaultdict
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
@@ -18,6 +19,8 @@ SPLIT = "split: for the changes of "
 
 # Git reads the clock once for a new commit, and once more for its reflog entry.
 _CREATION_S = 2
+# One user may commit on one machine, and check that commit out on another a second later.
+_ONLY_MOVED = re.compile(r"^(checkout|branch|reset): |^[^:]*(: [Ff]ast-forward$|\(start\): )")
 
 
 class RefMove(NamedTuple):
@@ -65,22 +68,23 @@ class LocalLog(NamedTuple):
 def local(common_dir: str, heads: Collection[str], since: int) -> LocalLog:
     """Read the reflogs of the local branches and of ``heads``, from a Unix time on. Raises: CheckoutError.
 
-    A commit counts as created here if an entry has its committer and its time. The entry's message proves nothing,
-    since a client that uses a Git library can write any.
+    A commit counts as created here if an entry has its committer and its time, unless Git says that it has only moved
+    there. Any other message proves nothing, since a client that uses a Git library can write any.
     """
-    form = "%x00".join(["%H", "%P", "%ct", "%ce", "%gD", "%ge"])
+    form = "%x00".join(["%H", "%P", "%ct", "%ce", "%gD", "%ge", "%gs"])
     options = ("--walk-reflogs", "--ignore-missing", "--date=unix", f"--since=@{since} +0000", f"--format={form}")
     rows = git.lines(git.output(common_dir, *git.LOG, *options, "--glob=refs/heads/*", *heads, "--"))
     commits, created = set[str](), dict[str, CreatedCommit]()
     # For each ref: the commit of its previous entry, and that commit's parents.
     previous: dict[str, tuple[str, str]] = {}
     for row in reversed(rows):
-        commit, parents, committed_at, committer, selector, writer = row.split("\0")
+        commit, parents, committed_at, committer, selector, writer, message = row.split("\0")
         ref, _, written_at = selector.removesuffix("}").rpartition("@{")
         before, its_parents = previous.get(ref, (commit, ""))
         previous[ref] = commit, parents
         commits.add(commit)
-        if parents and committer == writer and abs(int(written_at) - int(committed_at or 0)) <= _CREATION_S:
+        is_fresh = committer == writer and abs(int(written_at) - int(committed_at or 0)) <= _CREATION_S
+        if parents and is_fresh and not _ONLY_MOVED.search(message):
             amended = [before] if its_parents == parents and before != commit else []
             created.setdefault(commit, CreatedCommit(commit, int(committed_at), (*parents.split(), *amended)))
     return LocalLog(commits, sorted(created.values(), key=lambda commit: commit.at))

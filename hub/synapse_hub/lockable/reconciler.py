@@ -133,7 +133,8 @@ class Reconciler:
         colleagues = ClaimsByPath(claim for claim in project.known.claims if machine_of(claim.owner))
         away = project.owner.away({claim.owner for change in planned for claim in colleagues.on(change.path)})
         for change in planned:
-            absent = [claim.owner for claim in colleagues.on(change.path) if claim.owner in away]
+            holders = [*colleagues.on(change.path)]
+            absent = [claim.owner for claim in holders if claim.owner in away and plan.takes_over([change], holders)]
             other, base = alerts.rival(change, project.live.get(change.path, [])), change.place.base
             newer = owners.newer[base.commit, change.path] if owners.outdates(change) else None
             if change.is_outdated and newer is None:

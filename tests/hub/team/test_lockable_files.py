@@ -517,7 +517,9 @@ def test_a_file_in_git_lfs_is_claimed_until_its_merge(box, tmp_path):
         sh(member, "git lfs install --local --skip-repo; git lfs track --lockable '*.psd'")
         sh(member, "echo art >art.psd; git add .; git commit -qm art; git lfs push origin main; git push -q")
         assert not settled(owner, member)
-        sh(member, "git switch -qc draw; chmod u+w art.psd; echo more >>art.psd")
+        sh(member, "git switch -qc draw; chmod u+w art.psd; echo art >art.psd")
+        assert not settled(owner, member), "the same bytes are no change"
+        sh(member, "echo more >>art.psd")
         assert settled(owner, member) == {"art.psd"}
         member.done("git", "restore", "art.psd")
         assert not settled(owner, member)

@@ -79,6 +79,31 @@ def test_an_agent_is_refused_once_if_the_holder_is_away(team):
     assert not is_anas(ben)
 
 
+def test_an_agent_takes_the_file_only_on_the_holders_version(team):
+    ben, ana = team
+    sh(ben, "synapse-git agents install claude; git switch -q main")
+    agent = SimulatedAgent.started(ben, route=OwnProcess)
+    assert "has claimed boat.png" in agent.write("boat.png", check=False).refusal
+    assert agent.run("git switch -q draw").ok
+    assert agent.write("boat.png").ok
+    assert settled(ben, ana) == {"boat.png"}
+    assert not is_anas(ben)
+
+
+def test_a_members_agent_takes_the_file_back(team):
+    ben, ana = team
+    sh(ben, "echo ben >>boat.png; git commit -qam fix; git push -q")
+    settle(ben, ana)
+    ana.done("synapse-git", "agents", "install", "claude")
+    agent = SimulatedAgent.started(ana, route=OwnProcess)
+    assert agent.write("boat.png", check=False).refusal
+    assert agent.run("git pull -q").ok
+    assert agent.write("boat.png").ok
+    assert agent.run("git commit -qam again && git push -q").status == 0
+    assert settled(ben, ana) == {"boat.png"}
+    assert is_anas(ben)
+
+
 def test_a_typed_claim_never_moves(team):
     ben, ana = team
     ana.done("synapse-git", "claim", "boat.png")
