@@ -20,6 +20,13 @@ class AlertCause(StrEnum):
     LIMIT = "limit"
 
 
+class SetAsideCommand(msgspec.Struct, frozen=True):
+    """How to run ``synapse-git set-aside``: first switch to ``branch``, if any, and afterwards run the command ``then``."""
+
+    branch: str = ""
+    then: str = ""
+
+
 class Alert(msgspec.Struct, frozen=True):
     """A warning about one changed file.
 
@@ -27,6 +34,7 @@ class Alert(msgspec.Struct, frozen=True):
         repository, root: the common git dir and the checkout, with symlinks resolved. ``path`` is relative to ``root``.
         problem: completes the sentence "changed here, but …".
         advice: what the user should do. If there is a command to run, it comes last.
+        set_aside: the command that follows ``advice``. A view adds the paths, so that files share one command.
         at: when the alert arose, in Unix seconds.
         was_shown_at_commit: a commit has printed it already.
     """
@@ -39,6 +47,7 @@ class Alert(msgspec.Struct, frozen=True):
     advice: str
     at: float = 0.0
     was_shown_at_commit: bool = False
+    set_aside: SetAsideCommand | None = None
 
     @property
     def subject(self) -> tuple[AlertCause, str, str]:

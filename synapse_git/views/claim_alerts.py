@@ -10,9 +10,9 @@ from collections.abc import Iterable, Mapping, Sequence
 
 import msgspec
 
-from synapse_git.base import hub_process, path_lists
+from synapse_git.base import hub_process, path_lists, texts
 from synapse_git.base.versioned_files import Format
-from synapse_git.protocol.alerts import Alert
+from synapse_git.protocol.alerts import Alert, SetAsideCommand
 from synapse_git.protocol.items import Item, Kind
 from synapse_git.views import marks
 
@@ -39,7 +39,7 @@ def items(alerts: Iterable[Alert], repository: str) -> list[Item]:
     groups = defaultdict[str, list[Alert]](list)
     for alert in alerts:
         if alert.repository == real_path:
-            item_key = marks.key("alert", alert.root, alert.problem, alert.advice)
+            item_key = marks.key("alert", alert.root, alert.problem, _advice(alert, ()))
             groups[item_key].append(alert)
     return [_item(key, group, repository) for key, group in groups.items()]
 
@@ -49,4 +49,22 @@ def _item(key: str, alerts: Sequence[Alert], repository: str) -> Item:
     paths = sorted(alert.path for alert in alerts)
     text = f"changed here, but {newest.problem}: {path_lists.few(paths)}"
     # `marks` is what gets stored when the user marks the item as seen.
-    return Item(Kind.CLAIM, key, newest.at, repository, newest.root, text, newest.advice, marks={key: newest.at})
+    return Item(
+        Kind.CLAIM, key, newest.at, repository, newest.root, text, _advice(newest, paths), marks={key: newest.at}
+    )
+
+
+def _advice(alert: Alert, paths: Sequence[str]) -> str:
+    if alert.set_aside is None:
+        return alert.advice
+    return f"{alert.advice}: {_command(alert.set_aside, alert.root, paths)}"
+
+
+def _command(set_aside: SetAsideCommand, root: str, paths: Sequence[str]) -> str:
+    steps = [f"cd {texts.shell(root)}"]
+    if set_aside.branch:
+        steps.append(f"git switch {texts.shell(set_aside.branch)}")
+    steps.append(" ".join(["synapse-git set-aside", *map(texts.shell_path, paths)]))
+    if set_aside.then:
+        steps.append(set_aside.then)
+    return " && ".join(steps)

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_git.base import path_lists, repo_paths, texts
-from synapse_git.protocol.alerts import Alert, AlertCause
+from synapse_git.protocol.alerts import Alert, AlertCause, SetAsideCommand
 from synapse_hub.core.claim import machine_of
 from synapse_hub.lockable.changes import ChangesByPath, ClaimPath, ClaimsByPath, ClonePlace, UnmergedChange, Where
 from synapse_hub.lockable.plan import ProjectClaims
@@ -28,8 +28,8 @@ class FileAtRisk(NamedTuple):
         place = change.place
         return cls(change.path, place.repository, place.root, place.worktree, change.file.version.path)
 
-    def alert(self, cause: AlertCause, problem: str, advice: str) -> Alert:
-        return Alert(cause, self.repository, self.root, self.file, problem, advice)
+    def alert(self, cause: AlertCause, problem: str, advice: str, set_aside: SetAsideCommand | None = None) -> Alert:
+        return Alert(cause, self.repository, self.root, self.file, problem, advice, set_aside=set_aside)
 
 
 class OwnersVersions(NamedTuple):
@@ -75,9 +75,9 @@ def find(
         found += [_outdated(change) for change in changes if change.is_outdated or owners.outdates(change)]
         for change in sorted(changes, key=lambda change: -change.made_at) if len(changes) > 1 else ():
             if _is_at_hand(change, changes) and (other := rival(change, changes)):
-                advice = "Git cannot merge the two. Set this change aside, and go on there"
+                advice = "Git cannot merge the two, so go on there"
                 problem = f"this lacks your unmerged work {describe(other.place)}"
-                found.append(FileAtRisk.of(change).alert(AlertCause.RIVAL, problem, advice))
+                found.append(_with_way_out(change, AlertCause.RIVAL, problem, advice))
     first: dict[object, Alert] = {}
     for alert in found:
         first.setdefault(alert.subject, alert)
@@ -127,10 +127,16 @@ def _held(made: ChangesByPath, changed: Iterable[FileAtRisk], known: ProjectClai
         for claim in colleagues.on(file.path):
             line = claim.line_of(file.path)
             goes_on_from_ours = line is not None and bool(versions) and versions <= set(line.builds_on)
-            if file.path not in proved[claim.key] and not goes_on_from_ours:
+            if file.path in proved[claim.key] or goes_on_from_ours:
+                continue
+            problem = f"claimed by {texts.safe(claim.owner)}"
+            if changes := made.get(file.path):
+                advice = "Your commit will be refused, so ask the holder"
+                yield _with_way_out(changes[0], AlertCause.HELD, problem, advice)
+            else:
                 send = f"synapse-git send --to {texts.shell(claim.owner)} TEXT"
                 advice = f"Your commit will be refused, so ask first: {send}"
-                yield file.alert(AlertCause.HELD, f"claimed by {texts.safe(claim.owner)}", advice)
+                yield file.alert(AlertCause.HELD, problem, advice)
 
 
 def _lost(changed: Sequence[FileAtRisk], known: ProjectClaims) -> Iterator[Alert]:
@@ -145,9 +151,26 @@ def _lost(changed: Sequence[FileAtRisk], known: ProjectClaims) -> Iterator[Alert
 
 def _outdated(change: UnmergedChange) -> Alert:
     base = change.place.base
-    command = f"cd {texts.shell(change.place.root)} && {base.command}"
-    advice = f"Git cannot merge the two. Set your change aside, and get that version: {command}"
-    return FileAtRisk.of(change).alert(AlertCause.OUTDATED, f"{base.shown} has a newer version", advice)
+    problem = f"{base.shown} has a newer version"
+    # Without the option, a merge opens an editor for its message.
+    pull = f"{base.command} --no-edit"
+    return _with_way_out(change, AlertCause.OUTDATED, problem, "Git cannot merge the two", pull)
+
+
+def _with_way_out(change: UnmergedChange, cause: AlertCause, problem: str, advice: str, pull: str = "") -> Alert:
+    """Return an alert that also says how to set the change aside. The command ``pull`` then gets the other version."""
+    file, place = FileAtRisk.of(change), change.place
+    if place.where is Where.FETCHED:
+        pushed = f"Your change is on the pushed branch {repo_paths.show(place.branch)}"
+        return file.alert(cause, problem, f"{advice}. {pushed}. Push that branch without the change, or delete it")
+    if place.where is Where.ASIDE and not place.git_dir:
+        return file.alert(
+            cause, problem, f"{advice}. Your change is in a stash: git -C {texts.shell(place.root)} stash list"
+        )
+    command = SetAsideCommand(branch="" if place.git_dir else place.branch, then=pull)
+    if pull:
+        return file.alert(cause, problem, f"{advice}. To get that version, and keep yours beside it", command)
+    return file.alert(cause, problem, f"{advice}. To move your version to a file beside it", command)
 
 
 def _unprotected(made: ChangesByPath, over_limit: Collection[ClaimPath]) -> Iterator[Alert]:

@@ -61,6 +61,7 @@ COMMANDS = {
     "hub": "concepts",
     "mcp": "reference/scripting mcp",
     "recover": "how-to/recover",
+    "set-aside": "how-to/lockable",
     "team": "how-to/team",
 }
 """The topic to which a command's help refers."""

@@ -25,7 +25,7 @@ def write(store: Store, version: Version, sidecars: Sequence[Version]) -> str:
     """
     if not (stat.S_ISREG(version.copy.mode) or stat.S_ISLNK(version.copy.mode)):
         raise CheckoutError("what was lost is its deletion, so there is no content to write")
-    _ignore_copies(version.root)
+    ignore_copies(version.root, _IGNORED, "recover --beside")
     copy = _copy_of(version, may_exist=not sidecars)
     if not os.path.lexists(copy.full):
         write_back(store, copy.root, copy)
@@ -51,8 +51,8 @@ def _copy_of(version: Version, *, may_exist: bool) -> Version:
     return next(copy for copy in copies if not os.path.lexists(copy.full) or (may_exist and copy.stands_at(copy.full)))
 
 
-def _ignore_copies(root: str) -> None:
-    """Add a rule to ``.git/info/exclude`` that ignores the copies.
+def ignore_copies(root: str, rule: bytes, command: str) -> None:
+    """Add a ``rule`` to ``.git/info/exclude`` that ignores the copies which our ``command`` writes.
 
     The copy of an ignored file may hold secrets, and ``git add -A`` would otherwise stage it.
     """
@@ -61,11 +61,11 @@ def _ignore_copies(root: str) -> None:
     path = f"{layout.common_dir(layout.git_dir_of(root))}/info/exclude"
     try:
         with suppress(FileNotFoundError), open(path, "rb") as file:
-            if _IGNORED in file.read().splitlines():
+            if rule in file.read().splitlines():
                 return
         files.make_folder(os.path.dirname(path))
         with open(path, "ab") as appended:
-            appended.write(b"\n# synapse-git recover --beside\n" + _IGNORED + b"\n")
+            appended.write(f"\n# synapse-git {command}\n".encode() + rule + b"\n")
     except OSError as error:
         why = f"{repo_paths.show(path)} cannot be written ({error.strerror}), so Git would not ignore the copy"
         raise CheckoutError(why) from error

@@ -112,7 +112,7 @@ def _of_own_command(command: ShellCommand) -> Purpose:
     if subcommand := announcing_subcommand(command):
         return _ANNOUNCING[subcommand]
     # `undo` and `split` do not count as writing, because the hub makes and records those changes itself.
-    return Purpose.WRITES if "recover" in command.words[:4] else Purpose.RUNS
+    return Purpose.RUNS if {"recover", "set-aside"}.isdisjoint(command.words[:4]) else Purpose.WRITES
 
 
 def _descriptive_words(command: ShellCommand) -> Iterator[str]:

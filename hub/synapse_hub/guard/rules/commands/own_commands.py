@@ -14,6 +14,7 @@ from synapse_hub.shell.model.effects import (
     Step,
     Tidies,
     Unknown,
+    Writes,
 )
 from synapse_hub.shell.model.options import Arguments, arguments
 
@@ -61,6 +62,9 @@ def own_step(words: list[Word], directory: str) -> Step:
             return Step("synapse-git prepare", directory, (Prepares(name),))
         case ["tidy"]:
             return Step("synapse-git tidy", directory, (Tidies(),))
+        case ["set-aside", *names] if directory:
+            writes = [Writes(joined(directory, name)) if name else Unknown() for name in names]
+            return Step("synapse-git set-aside", directory, tuple(writes))
         case ["adopt", *_]:
             return Step(ADOPT, directory, (Unknown(),))
         case ["allow" | "comment" | "seen" as verb, *_]:
