@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from synapse_git.base import repo_paths
+from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import MAX_NAMED_CONFLICTS
 from synapse_git.claimed_work import arrival, file_changes
 from synapse_git.claimed_work.file_changes import Change, Span
@@ -293,4 +293,6 @@ def _conflict(trespass: Trespass) -> dict[str, Any]:
     conflict = {key: value for key, value in trespass.claim.items() if key not in ("granted_at", "report")}
     conflict["changed"] = repo_paths.paths_to_wire(trespass.paths[:MAX_NAMED_CONFLICTS])
     conflict["changed_total"] = len(trespass.paths)
+    if texts.is_lockable(conflict):
+        conflict["lockable"] = trespass.report.about_lockable(trespass.paths)
     return conflict

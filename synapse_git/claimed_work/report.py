@@ -8,12 +8,14 @@ except that a lockable claim's report has the ids of all her versions.
 """
 
 import re
+from collections.abc import Iterable
+from typing import Any
 
 import msgspec
 from msgspec.structs import replace
 
 from synapse_git.base.errors import InvalidScope
-from synapse_git.base.repo_paths import WirePath, from_wire, normalise
+from synapse_git.base.repo_paths import WirePath, fold, from_wire, normalise
 from synapse_git.repo.file_versions import FileVersion
 
 MAX_REPORTED_FILES = 512
@@ -67,12 +69,14 @@ class ReportedBranch(msgspec.Struct, frozen=True, gc=False):
 class FileLine(msgspec.Struct, frozen=True, gc=False):
     """The holder's `versions` of a lockable file, and the unmerged versions that they build on.
 
-    A colleague whose change builds on all of her versions takes the file over.
+    A colleague whose change builds on all of her versions takes the file over. With ``is_only_fetched``, nothing
+    but a remote-tracking branch has her change, and the remote may have deleted that branch.
     """
 
     path: WirePath
     versions: tuple[str, ...]
     builds_on: tuple[str, ...] = ()
+    is_only_fetched: bool = False
 
     def __hash__(self) -> int:
         return hash((from_wire(self.path), self.versions, self.builds_on))
@@ -127,6 +131,27 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         if self.further_files is None:
             return set()
         return {file.version.path for file in self.files} - {file.version.path for file in self.further_files}
+
+    def about_lockable(self, paths: Iterable[str]) -> dict[str, Any]:
+        """Return the JSON of what a refusal tells about these files of a lockable claim.
+
+        ``branches`` have the claim's changes. ``to_go_on`` has those from which a colleague may take the files over,
+        and ``commits`` their tips; both are empty while the holder has further work.
+        """
+        wanted = {*map(fold, paths)}
+        lines = [line for line in self.lines if fold(from_wire(line.path)) in wanted]
+        is_finished = bool(lines) and {fold(from_wire(line.path)) for line in lines} <= {
+            *map(fold, self.finished_paths)
+        }
+        finished = [branch for branch in self.branches or () if branch.is_work and is_finished]
+        return {
+            "branches": sorted({branch.name for branch in self.branches or ()}),
+            "to_go_on": sorted({branch.name for branch in finished}),
+            "commits": [branch.commit for branch in finished],
+            "base": self.base,
+            "base_commit": self.base_commit,
+            "is_only_fetched": bool(lines) and all(line.is_only_fetched for line in lines),
+        }
 
     def joined(self, other: WorkReport) -> WorkReport:
         """Return this report, with the files of ``other`` added. Its branches are not trusted for those here."""

@@ -21,7 +21,7 @@ class AlertCause(StrEnum):
 
 
 class SetAsideCommand(msgspec.Struct, frozen=True):
-    """How to run ``synapse-git set-aside``: first switch to ``branch``, if any, and afterwards run the command ``then``."""
+    """How to run ``synapse-git set-aside``: switch to ``branch`` before, and run the command ``then`` after."""
 
     branch: str = ""
     then: str = ""

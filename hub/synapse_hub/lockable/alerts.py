@@ -142,11 +142,11 @@ def _held(made: ChangesByPath, changed: Iterable[FileAtRisk], known: ProjectClai
 def _lost(changed: Sequence[FileAtRisk], known: ProjectClaims) -> Iterator[Alert]:
     own = ClaimsByPath(known.own)
     for end in filter(lambda end: end.is_alarming, reversed(known.ends)):
-        lost = ClaimsByPath([end.claim])
+        lost, notice = ClaimsByPath([end.claim]), texts.without_lockable_tasks(end.notice)
         for file in changed:
             is_claimed = any(claim.worktree in ("", file.worktree) for claim in own.on(file.path))
             if any(lost.on(file.path)) and end.claim.worktree in ("", file.worktree) and not is_claimed:
-                yield file.alert(AlertCause.LOST, "no longer claimed", texts.safe(end.notice, most=None))
+                yield file.alert(AlertCause.LOST, "no longer claimed", texts.safe(notice, most=None))
 
 
 def _outdated(change: UnmergedChange) -> Alert:

@@ -50,7 +50,8 @@ def line(path: ClaimPath, changes: Sequence[UnmergedChange]) -> FileLine:
     """Name the versions of a file's changes. An announced edit counts too, so nobody can take the file meanwhile."""
     versions = {*change.versions for change in changes}
     builds_on = {*change.made_on for change in changes} - {""}
-    return FileLine(to_wire(path), tuple(sorted(versions)), tuple(sorted(builds_on)))
+    is_only_fetched = all(change.place.where is Where.FETCHED for change in changes)
+    return FileLine(to_wire(path), tuple(sorted(versions)), tuple(sorted(builds_on)), is_only_fetched)
 
 
 def _is_recognised(change: UnmergedChange) -> bool:

@@ -155,7 +155,8 @@ def _holders_in_other_worktrees(context: Context, agent: str, paths: Sequence[st
             continue
         files = output.listed(path_display.spelling().all(common))
         location = worktree_setup.root_of(context, other["worktree"]) or "another worktree"
-        notes.append(f"{texts.safe(other['owner'])} {verb} {files}, in {location}{texts.quoted_note(other['note'])}")
+        note = "" if texts.is_lockable(other) else texts.quoted_note(other["note"])
+        notes.append(f"{texts.safe(other['owner'])} {verb} {files}, in {location}{note}")
         if len(notes) == _MAX_NAMED_HOLDERS:
             break
     if notes:

@@ -176,7 +176,7 @@ def _explanation(branch: str, found: Sequence[Trespass], listing: Mapping[str, A
     release = f"synapse-git release {' '.join(map(texts.shell_path, paths))} --force --reason WHY"
     # Only the team's owner can end a claim.
     when = "anyway" if listing["is_current"] else "once the team's owner is back"
-    return {
-        "detail": f"push refused: it changes claimed files on {branch}, and not as their holder has",
-        "fix": f"Ask the holder. To end the claim {when}, run at the top of a clone that has joined: {release}",
-    }
+    fix = f"Ask the holder. To end the claim {when}, run at the top of a clone that has joined: {release}"
+    if all(texts.is_forced_away(trespass.claim) for trespass in found):
+        fix = "The claim is already released by force. Push again when it has ended"
+    return {"detail": f"push refused: it changes claimed files on {branch}, and not as their holder has", "fix": fix}

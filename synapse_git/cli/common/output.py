@@ -115,6 +115,8 @@ def claims_table(claims: Sequence[Claim], where: Callable[[Claim], str], now: fl
 
 def _status_and_note(claim: Claim) -> str:
     note = repo_paths.show(claim["note"]) if claim["note"] else ""
+    if texts.is_lockable(claim):
+        note = texts.lockable_change(claim)
     if claim.get("status", "claimed") in ("", "claimed", "revoked"):
         return note
     return f"({texts.safe(claim['status'])}) {note}".rstrip()

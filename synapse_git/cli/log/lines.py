@@ -98,7 +98,7 @@ def _taken_over(taker: str, holder: str, paths: Sequence[repo_paths.WirePath]) -
 
 
 def _note_suffix(item: Event) -> str:
-    return f': "{repo_paths.show(item["note"])}"' if item["note"] else ""
+    return f': "{repo_paths.show(item["note"])}"' if item["note"] and not texts.is_lockable(item) else ""
 
 
 def _ended_claim(event: Event) -> str:

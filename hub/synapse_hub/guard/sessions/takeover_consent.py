@@ -71,7 +71,7 @@ class TakeoverConsent:
         actor, holder, sessions = release.agent, claim.owner, self._sessions
         if session_of(holder) == session_of(actor) or not (sessions.has_hooks(actor) or is_session(actor)):
             return
-        what = f"task {texts.safe(claim.task_id)}"
+        what = texts.task(claim.task_id) if claim.is_lockable else f"task {texts.safe(claim.task_id)}"
         if release.paths:
             what = f"{texts.few([*map(repo_paths.show, release.paths)])} (a part of {what})"
         taken = f"synapse-git release --force would take {what} away from {texts.safe(holder)}"

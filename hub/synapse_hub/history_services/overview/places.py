@@ -229,7 +229,8 @@ class Places:
     def _task(self, claim: Claim) -> ClaimRow:
         paths = [show(from_wire(path)) for path in islice(claim.paths, self._max_paths)]
         parts = self._title_parts(claim)
-        row = ClaimRow(claim.task_id, texts.safe(claim.note), claim.owner, "", paths, len(claim.paths), parts)
+        note = "" if claim.is_lockable else texts.safe(claim.note)
+        row = ClaimRow(claim.task_id, note, claim.owner, "", paths, len(claim.paths), parts)
         return msgspec.structs.replace(row, title=row.local_title)
 
     def _title_parts(self, claim: Claim) -> list[str | int]:
@@ -240,6 +241,9 @@ class Places:
         end: list[str | int] = ["its command ends" if claim.process else int(claim.lease_expires_at + self._ahead)]
         if claim.until_merged:
             end.append(", or until merged")
+        if claim.is_lockable:
+            names = sorted({branch.name for branch in (claim.report and claim.report.branches) or ()})
+            return [f"{texts.changed_on(names)}, until ", *end]
         has_status = claim.status != "claimed"
         if not texts.is_chosen(claim.task_id) and not has_status and not claim.process:
             return ["until ", *end] if claim.kind.is_lasting else []

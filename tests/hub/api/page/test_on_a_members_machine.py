@@ -282,6 +282,54 @@ def test_all_of_a_colleagues_pictures_can_be_listed(box, tmp_path, chromium):
                     assert listed_paths(page, within) == pictures
 
 
+@pytest.fixture
+def painters(box, tmp_path):
+    """Two machines with the lockable boat.png. Ana has changed it on the branch logo, so she holds it."""
+    with two_people(box, tmp_path, lockable="*.png") as (ana, bob):
+        ana.write("boat.png", "\0first")
+        ana.sh("git add -A; git commit -qm boat; git push -q; git switch -qc logo")
+        ana.write("boat.png", "\0hers")
+        ana.sh("git commit -qam paint")
+        bob.sh("git pull -q")
+        settle(ana, bob)
+        yield ana, bob
+
+
+def wait_for_alert(page, text):
+    until(lambda: text in "".join(page.texts("#needs .item")))
+
+
+@pytest.mark.parametrize("afterwards", ["true", "git commit -qam mine"])
+def test_the_alert_follows_her_merge_and_its_command_works(painters, chromium, afterwards):
+    ana, bob = painters
+    with chromium.opened(link(bob)) as page:
+        bob.write("boat.png", "\0mine")
+        wait_for_alert(page, "claimed by ana/")
+        page.wait_for("changed on the branch logo")
+        assert "lockable" not in page.text()
+        ana.sh("git push -q origin logo:main")
+        settle(ana, bob)
+        bob.sh(afterwards)
+        wait_for_alert(page, "origin/main has a newer version: boat.png")
+        (command,) = {copy_by_keyboard(page, "#needs") for _ in windows(page)}
+        bob.sh(f"cd /; {command}")
+        assert [(bob.repo / name).read_text() for name in ("boat.png", "boat.mine-1.png")] == ["\0hers", "\0mine"]
+        until(lambda: not page.texts("#needs .item"))
+
+
+def test_the_alert_goes_when_the_save_is_undone(painters, chromium):
+    _, bob = painters
+    with chromium.opened(link(bob)) as page:
+        for width in windows(page):
+            bob.write("boat.png", f"\0mine {width}")
+            wait_for_alert(page, "claimed by ana/")
+            page.click("you", "#places")
+            page.click("Undo file boat.png")
+            page.click("Yes, undo", "dialog")
+            result(page, "Undid")
+            until(lambda: not page.texts("#needs .item"))
+
+
 def test_a_colleagues_row_names_her_machine(owner, member, chromium):
     owner.done("synapse-git", "claim", "menu.md", "-t", "menu", agent="ana")
     member.done("synapse-git", "claim", "--name", "issue-7", agent="ben")

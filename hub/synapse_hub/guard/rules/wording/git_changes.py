@@ -85,7 +85,7 @@ def about_holders(change: GitChange, harms: Sequence[Harm], reader: RefusedAgent
     if not context.by_agent:
         address = reader.short_address(holder)
         way = holder_advice.about_command(conflicts[0]) if is_held_by_command else holder_advice.ask(address)
-        return [way, *gone_holders.advice(conflicts)]
+        return [way, *gone_holders.advice(conflicts, context.here)]
     # If the commit includes others' files by accident, the agent should leave those out instead of waiting for them. It
     # then only waits for explicit claims.
     awaited = problems.explicit_conflicts(problem) if harms else conflicts
