@@ -4,6 +4,7 @@ import pytest
 
 from tests.hub.team.desktop import two_people
 from tests.simulated_agent.agent import SimulatedAgent
+from tests.simulated_agent.routes import OwnProcess
 from tests.support.waiting import settle, until
 
 
@@ -23,8 +24,11 @@ def answers(host):
 
 def test_texts_name_the_branch_and_the_holder_is_notified_once(people):
     ana, bob = people
-    refusals = [SimulatedAgent.started(ana).append("src/a.py", check=False).refusal, *answers(ana)]
-    refusals.append(ana.commit("src/a.py", "ana").text)
+    ana.sh("synapse-git agents install claude")
+    agent = SimulatedAgent.started(ana, route=OwnProcess)
+    refusals = [agent.append("src/a.py", check=False).refusal]
+    agent.exit()
+    refusals += [*answers(ana), ana.commit("src/a.py", "ana").text]
     for text in refusals:
         assert ": changed on the branch logo" in text and "fetch the branch logo" in text
         assert "left over" not in text
