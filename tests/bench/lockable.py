@@ -4,6 +4,7 @@
 
 Each release gets a team of two, whose member has a clone of the repository. First the member edits and commits files,
 and none is lockable. Then the files that match the pattern (``*.js``) become lockable, and it pulls changes of 3,000.
+Last it saves a file and moves a ref, and does so again with 50 branches, and with 5,000 changed files.
 The repository itself is only read. The variable ROUNDS sets the number of rounds.
 """
 
@@ -15,6 +16,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
+from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
@@ -30,6 +32,9 @@ from tests.support.waiting import settle, until
 ROUNDS = int(os.environ.get("ROUNDS", "5"))
 PULLED_FILES = 3000
 PULL_GOAL = 1.3
+BRANCHES = 50
+CHANGED_FILES = 5000
+_IDLE_S = 30
 # The hub has finished once it has started no Git process for this long. `settle` would add work of its own.
 _QUIET_S = 3.0
 _PATIENCE_S = 900
@@ -168,15 +173,62 @@ def _pull_rows(forge: Forge, members: list[Member], pattern: str) -> list[Row]:
     return _compare(f"a pull of {len(paths):,} lockable files", pulls, change_files, PULL_GOAL)
 
 
-def _require_only_a_save_to_claim(member: Member, path: str) -> None:
-    """Check that the pulls have claimed nothing, not even for a moment, although lockable files are at work."""
-    log = member.done("synapse-git", "log", "--json", "--all")
-    assert "lockable:" not in log, "a pull has claimed files"
-    member.write(path)
-    settle(member, member)
-    claims = [claim for claim in hub_client.claims(member.env) if claim["task_id"].startswith("lockable:")]
-    assert [claim["paths"] for claim in claims] == [[path]], claims
-    assert "lockable:" in member.done("synapse-git", "log", "--json", "--all"), "the log does not show such claims"
+def _claimed(member: Member) -> set[str]:
+    return {*claim["paths"] for claim in hub_client.claims(member.env) if claim["task_id"].startswith("lockable:")}
+
+
+def _save(member: Member, paths: list[str]) -> Action:
+    """Return an action that saves another one of ``paths``, and waits for its claim."""
+    remaining = iter(paths)
+
+    def act() -> None:
+        member.write(path := next(remaining))
+        # Each request costs the hub processor time, whereas reading this file does not.
+        until(lambda: path.encode() in (member.state / "team-claims.json").read_bytes(), _PATIENCE_S)
+
+    return act
+
+
+def _change_rows(members: list[Member], paths: list[str], state: str) -> list[Row]:
+    for member in members:
+        member.write(paths[0])
+        settle(member)
+        assert paths[0] in _claimed(member)
+    saves = {member: _save(member, paths[1:]) for member in members}
+    rows = _compare(f"a save until its claim, {state}", saves, lambda: None, None)
+    command = ["git", "commit", "-q", "--allow-empty", "-m", "moved"]
+    commits = {member: process(command, member.env, member.repo) for member in members}
+    return rows + _compare(f"an empty commit, {state}", commits, lambda: None, None)
+
+
+def _idle_row(members: list[Member]) -> Row:
+    before = [*map(hub_processor_s, members)]
+    time.sleep(_IDLE_S)
+    new, old = (hub_processor_s(member) - spent_s for member, spent_s in zip(members, before, strict=True))
+    return Row(f"{_IDLE_S} idle seconds: the hub's processor time", new * 1e3, old * 1e3, 1.0)
+
+
+def _growing_work_rows(forge: Forge, members: list[Member]) -> Iterator[list[Row]]:
+    unused = iter(forge.paths[100:])
+    for member in members:
+        assert "lockable:" not in member.done("synapse-git", "log", "--json", "--all"), "a pull has claimed files"
+        member.done("git", "switch", "-qc", "work")
+    yield _change_rows(members, [*islice(unused, ROUNDS + 2)], "with little work")
+    yield [_idle_row(members)]
+
+    for number, path in enumerate(islice(unused, BRANCHES)):
+        for member in members:
+            member.done("git", "switch", "-qc", f"work-{number}", "main")
+            member.write(path)
+            member.done("git", "commit", "-qm", "work", path, timeout_s=_PATIENCE_S)
+    for member in members:
+        member.done("git", "switch", "-q", "work")
+    yield _change_rows(members, [*islice(unused, ROUNDS + 2)], f"with {BRANCHES} branches")
+
+    for path in islice(unused, CHANGED_FILES):
+        for member in members:
+            member.write(path)
+    yield _change_rows(members, [*islice(unused, ROUNDS + 2)], f"with {CHANGED_FILES:,} changed files too")
 
 
 def main(repository: str, pattern: str = "*.js") -> None:
@@ -192,9 +244,9 @@ def main(repository: str, pattern: str = "*.js") -> None:
         old = stack.enter_context(_team(root / "old", forge, old_program))
         rows = _rows_without_the_attribute(forge, [new, old])
         rows += _pull_rows(forge, [new, old], pattern)
-        print(report(rows))
-        _require_only_a_save_to_claim(new, forge.paths[-1])
-        print("The pulls have claimed no file.")
+        print(report(rows), flush=True)
+        for rows in _growing_work_rows(forge, [new, old]):
+            print(report(rows), flush=True)
 
 
 if __name__ == "__main__":

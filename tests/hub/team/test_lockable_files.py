@@ -1,6 +1,8 @@
 """A change of a file with Git's attribute ``lockable`` claims it, until the change is merged or given up."""
 
 import shutil
+import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -19,6 +21,14 @@ GALLERY = """
 echo '*.png lockable' >.gitattributes; echo 'build/' >.gitignore
 echo boat >boat.png; echo dock >dock.png; echo gull >Gull.png
 git add -A; git -c synapse.guard.lockable=false commit -qm gallery; git push -q
+"""
+# A hub whose watcher reports no save, and whose slow timer is short.
+HUB_WITHOUT_SAVES = """
+from synapse_hub.__main__ import main
+from synapse_hub.lockable import reconciler, worker
+reconciler.Reconciler.saved = lambda *_, **__: None
+worker.THOROUGH_EVERY_S = worker._THOROUGH_SHARE = 1
+main(["run"])
 """
 
 
@@ -607,3 +617,21 @@ def test_a_commit_that_comes_back_from_a_reset_is_claimed_again(team):
     assert not settled(owner, member)
     member.done("git", "reset", "-q", "--hard", "ORIG_HEAD")
     assert settled(owner, member) == {"boat.png"}
+
+
+def test_the_timer_claims_the_saves_that_the_watcher_misses(box, tmp_path):
+    with pair(box, tmp_path) as (owner, member):
+        start_gallery(owner, member)
+        member.stop_hub()
+        pid_file = member.state / "pipes/pid"
+        with subprocess.Popen([sys.executable, "-I", "-c", HUB_WITHOUT_SAVES], env=member.env, cwd="/") as hub:
+            try:
+                until(lambda: pid_file.exists() and pid_file.read_text().strip() == str(hub.pid))
+                assert not settled(owner, member)
+                member.write("boat.png")
+                until(lambda: claimed(owner) == {"boat.png"})
+                member.write("boat.png", "boat\n")
+                member.write("dock.png")
+                until(lambda: claimed(owner) == {"dock.png"})
+            finally:
+                hub.terminate()
