@@ -163,6 +163,8 @@ def _pull_rows(forge: Forge, members: list[Member], pattern: str) -> list[Row]:
     forge.commit({".gitattributes": f"{pattern} lockable\n"})
     for member in members:
         member.done("git", "switch", "-q", "main")
+        # Its changes would be claimed once they are lockable.
+        member.done("git", "branch", "-qD", "edits")
         member.done("git", "pull", "-q", timeout_s=_PATIENCE_S)
     paths = forge.paths[-PULLED_FILES:]
 

@@ -66,6 +66,11 @@ class ProjectClones:
         common_dir = os.path.realpath(here.common_dir)
         return next((one for one in self.by_key.values() if os.path.realpath(one.here.common_dir) == common_dir), None)
 
+    @property
+    def has_gaps(self) -> bool:
+        """Whether a clone, or one of its checkouts, could not be read at the last pass."""
+        return bool(self.problems) or any(clone.unreadable for clone in self.by_key.values())
+
     def changes(self) -> list[UnmergedChange]:
         return [*clone.changes for clone in self._ledger.clones.values()]
 

@@ -92,7 +92,8 @@ class Edits:
         has_git_changed = before != self._git_stamp
         # Until this call has succeeded, the next one must check all files.
         self._git_stamp = None
-        if is_git_writing(self.here):
+        # In a slow pull, the files differ from HEAD until the last has arrived.
+        if operations.has_fresh_lock(self.here.git_dir):
             raise GitIsWriting
         if has_git_changed:
             self._staged = staged(repository)
@@ -140,7 +141,7 @@ class Edits:
 
     def _stamp_of_git(self) -> object:
         git_dir = self.here.git_dir
-        return refs.head(git_dir), files.stamp(f"{git_dir}/index"), is_git_writing(self.here)
+        return refs.head(git_dir), files.stamp(f"{git_dir}/index"), operations.has_fresh_lock(git_dir)
 
     def _untracked_among(self, paths: set[str]) -> set[str]:
         """Return the ``paths`` that exist, and are neither tracked nor ignored."""
@@ -218,8 +219,3 @@ def _differences(repository: git.Access, verb: str, *arguments: str) -> dict[str
         if letter == "U":
             conflicts.add(path)
     return {path: sides for path, sides in found.items() if path not in conflicts}
-
-
-def is_git_writing(here: Checkout) -> bool:
-    """Return true if Git may be replacing files. In a slow pull, they differ from HEAD until the last has arrived."""
-    return any(os.path.exists(f"{here.git_dir}/{name}.lock") for name in ("index", "HEAD"))

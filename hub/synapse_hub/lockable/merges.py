@@ -84,6 +84,12 @@ class MergeRecord:
             return OwnersVersions(unconfirmed=outdated)
         return OwnersVersions(unfetched((*changes for changes in live.values()), self._recorded))
 
+    def up_to_date(self) -> list[UnmergedChange]:
+        """Return the changes that are known to be made on their file's last merged version."""
+        changes = self._clones.changes() if self._recorded is not None else []
+        owners = OwnersVersions(unfetched(changes, self._recorded or {}))
+        return [change for change in changes if not change.is_outdated and not owners.outdates(change)]
+
     def proved(self, claims: Iterable[Claim]) -> dict[tuple[str, int], set[ClaimPath]]:
         """Find the files whose merge a clone has fetched, in the form of `ProjectClaims.proved`."""
         found: dict[tuple[str, int], set[ClaimPath]] = {}

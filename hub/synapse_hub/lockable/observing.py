@@ -4,6 +4,7 @@ This only reads Git. If that fails, an error is raised, and the ledger's changes
 Git's, unless they are a `ClaimPath`.
 """
 
+import logging
 import os
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
@@ -41,6 +42,8 @@ from synapse_hub.lockable.changes import (
 from synapse_hub.lockable.edits import Edits, GitIsWriting, UncommittedFile
 from synapse_hub.lockable.ledger import CloneLedger
 from synapse_hub.lockable.making import MadeVersions, MergedFile, Save
+
+log = logging.getLogger("synapse_hub")
 
 
 class Hints(NamedTuple):
@@ -96,6 +99,7 @@ class Clone:
     Attributes:
         refs: the refs as they were last read.
         merged: the files of which a version was found merged. The caller takes them out.
+        unreadable: the git dirs of the checkouts that Git could not read when it was last asked.
     """
 
     def __init__(self, here: Checkout, ledger: CloneLedger, open_checkout: Callable[[str], Checkout]) -> None:
@@ -103,6 +107,7 @@ class Clone:
         self.ledger = ledger
         self.refs: CloneRefs | None = None
         self.merged: list[MergedFile] = []
+        self.unreadable = set[str]()
         self._open_checkout = open_checkout
         self._objects = GitObjects(here.common_dir)
         self._diffs = Diffs(here.common_dir)
@@ -223,6 +228,7 @@ class Clone:
             if head.commit and not is_temporary and (start := clone_refs.start(head.ref, head.commit)):
                 starts[git_dir] = start
         self._starts = starts
+        self.unreadable &= starts.keys()
         self._edits = {git_dir: edits for git_dir, edits in self._edits.items() if git_dir in starts}
         return clone_refs
 
@@ -318,10 +324,13 @@ class Clone:
             stamp = edits.stamp()
         except GitIsWriting:
             found, kept, stamp = [], last, None
-        except SynapseError, OSError:
-            if os.path.exists(f"{root}/.git"):
-                raise
+        except (SynapseError, OSError) as error:
+            if git_dir not in self.unreadable:
+                log.warning("the lockable files of %s stay as they are: %s", root, error)
+            self.unreadable.add(git_dir)
             found, kept, stamp = [], [*map(unseen, last)], None
+        else:
+            self.unreadable.discard(git_dir)
         found += [UncommittedFile(file, time.time()) for file in hints.committing.get(git_dir, ())]
         changes = self._edited(made, head, found, follow({one.file.path for one in found}))
         self._uncommitted[git_dir] = _Read(stamp, [*dict.fromkeys([*changes, *kept])])
@@ -403,6 +412,7 @@ class Clone:
         candidates = [one for one in candidates if self.ledger.made.get(one.save.file.path)]
         saves = [one.save for one in candidates]
         made.versions.load(*(made.net(save.start, save.file), _on_base(made, save)) for save in saves)
+        made.versions.load(*made.line(save.start, (save.start.commit,), save.file.path) for save in saves)
         made.load_received((save.start.bases, Since(save.start.fork, save.file.path)) for save in saves)
         changes = []
         for candidate in candidates:
@@ -412,7 +422,9 @@ class Clone:
             ours = made.added(candidate.save) & rows.keys()
             if ours := made.unmerged(ours, file.oid, start.bases, Since(start.fork, file.path)):
                 net = made.net(start, file)
-                change = self._change(made, candidate, made.includes([net]))
+                # After a merge in which its own version has won, a branch no longer conflicts with the other one.
+                history = made.line(start, (start.commit,), file.path)
+                change = self._change(made, candidate, made.includes([net, *history]))
                 made_on = frozenset(*rows[version].builds_on for version in ours)
                 is_mixed = not made.versions.of(net) <= made_on | rows.keys()
                 made_at = max(rows[version].at for version in ours)

@@ -243,6 +243,7 @@ class ProjectReconciler:
         """Compute `live` and `known`, and drop what the ledger no longer needs."""
         proved = self._merges.proved(word.claims)
         replaced_by_owner = self._merges.ask(word)
+        restored = _versions(self._merges.up_to_date())
         users_files = self._users_files(word)
         with self.lock:
             stored, changes, now = self.ledger, self.clones.changes(), time.time()
@@ -257,9 +258,10 @@ class ProjectReconciler:
             held = {*listed_paths(claim) for claim in own if claim.is_lockable}
             stored.merged &= held
             has_read_all = all(os.path.isdir(entry.repository) for entry in self.registered().worktrees)
-            undecided = set() if has_read_all and not self.clones.problems else stored.inherited - existing.keys()
+            undecided = set() if has_read_all and not self.clones.has_gaps else stored.inherited - existing.keys()
             stored.inherited &= existing.keys() | (undecided & held)
-            replaced = {path: one.versions for path, one in stored.replaced.items()}
+            # To bring an earlier draft back on top of the merged version is new work.
+            replaced = {path: one.versions.difference(restored.get(path, ())) for path, one in stored.replaced.items()}
             ahead_s = now - self._services.hub.now()
             self.known = ProjectClaims(
                 word.claims, ahead_s, [*stored.ends], replaced, {*stored.merged}, proved, undecided, now

@@ -279,19 +279,23 @@ class Reconciler:
         return len(known.proved_of(claim)) == len(claim.paths)
 
     def kept_by(self, key: TaskKey) -> Mapping[str, list[str]] | None:
-        """Return the branches, uncommitted files and missing checkouts that keep a lockable claim of this machine."""
+        """Return the branches, files and missing checkouts that keep a lockable claim of this machine."""
         namespace, _task = key
         reconciled = self._by_namespace.get(namespace)
         if not reconciled or not (claims := [claim for claim in reconciled.project.known.held if claim.key == key]):
             return None
         changes = [*reconciled.project.live.get(path, []) for path in listed_paths(claims[0])]
-        uncommitted = sorted({change.path for change in changes if not change.place.is_committed})
+        in_stash = [change for change in changes if not change.place.is_committed and not change.place.git_dir]
+        uncommitted = sorted({one.path for one in changes if not one.place.is_committed and one.place.git_dir})
         kept_by = {
             "branches": sorted({change.place.branch or "HEAD" for change in changes if change.place.is_committed}),
             "uncommitted": [*map(repo_paths.show, uncommitted[:MAX_NAMED_CONFLICTS])],
         }
-        missing = {repo_paths.show(change.place.root) for change in changes if change.place.is_unseen}
-        return kept_by | {"unreadable": sorted(missing)} if missing else kept_by
+        rare = {
+            "stashed": {repo_paths.show(change.path) for change in in_stash[:MAX_NAMED_CONFLICTS]},
+            "unreadable": {repo_paths.show(change.place.root) for change in changes if change.place.is_unseen},
+        }
+        return kept_by | {key: sorted(names) for key, names in rare.items() if names}
 
     def record_merge(self, namespace: str, report: WorkReport) -> None:
         """Tell the owner of the lockable files that are merged, among those in the report of a typed claim."""

@@ -619,6 +619,71 @@ def test_a_commit_that_comes_back_from_a_reset_is_claimed_again(team):
     assert settled(owner, member) == {"boat.png"}
 
 
+def test_an_earlier_draft_that_comes_back_after_the_merge_is_claimed(team):
+    owner, member = team
+    sh(
+        member,
+        "for n in 1 2; do echo $n >>boat.png; git commit -qam $n; done; git push -qu origin HEAD",
+    )
+    assert settled(owner, member) == {"boat.png"}
+    on_the_forge(owner, "git merge -q --no-ff -m merged origin/draw")
+    member.done("git", "fetch", "-q")
+    assert not settled(owner, member)
+    sh(member, "git switch -qc again origin/main; git checkout -q draw~ -- boat.png; git commit -qm 'first draft'")
+    assert settled(owner, member) == {"boat.png"}
+
+
+def test_a_lock_that_git_has_left_behind_stops_no_claim(team):
+    owner, member = team
+    sh(member, "touch -t 202001010000 .git/index.lock; echo more >>boat.png")
+    try:
+        assert settled(owner, member) == {"boat.png"}
+    finally:
+        (member.repo / ".git/index.lock").unlink()
+
+
+def test_a_damaged_worktree_keeps_its_claim_and_stops_no_other(team):
+    owner, member = team
+    sh(member, "git worktree add -qb side ../side; echo more >>../side/dock.png")
+    assert settled(owner, member) == {"dock.png"}
+    sh(member, "echo damaged >.git/worktrees/side/index; echo more >>boat.png")
+    try:
+        assert settled(owner, member) == {"boat.png", "dock.png"}
+    finally:
+        sh(member, "rm -r ../side; git worktree prune")
+
+
+def test_status_names_the_stash_that_keeps_a_file(team):
+    owner, member = team
+    sh(member, "echo more >>boat.png; git stash -q")
+    assert settled(owner, member) == {"boat.png"}
+    assert "a stash with a change of boat.png" in member.done("synapse-git", "status", task_of(member, "boat.png"))
+
+
+def test_a_merge_that_keeps_one_version_ends_the_alert_about_the_other(team):
+    owner, member = team
+    sh(member, "echo one >>boat.png; git commit -qam one; git switch -qc rival main")
+    sh(member, "echo two >>boat.png; git commit -qam two")
+    settle(member)
+    assert "lacks your unmerged work" in member.done("synapse-git", "status")
+    member.done("git", "merge", "-q", "--strategy-option=ours", "--no-edit", "draw")
+    assert settled(owner, member) == {"boat.png"}
+    assert "lacks your unmerged work" not in member.done("synapse-git", "status")
+
+
+def test_a_merged_change_has_no_alert_when_a_colleague_gets_its_file(team):
+    owner, member = team
+    owner.write("dock.png")
+    sh(member, "echo mine >>boat.png")
+    assert settled(owner, member) == {"boat.png", "dock.png"}
+    sh(member, "git commit -qam boat; git push -qu origin HEAD")
+    owner.write("boat.png")
+    on_the_forge(owner, "git merge -q --squash origin/draw; git commit -qm squashed")
+    member.done("git", "fetch", "-q")
+    assert settled(owner, member) == {"boat.png", "dock.png"}
+    assert not member.synapse("status", "--json").json()["needs_you"]
+
+
 def test_the_timer_claims_the_saves_that_the_watcher_misses(box, tmp_path):
     with pair(box, tmp_path) as (owner, member):
         start_gallery(owner, member)

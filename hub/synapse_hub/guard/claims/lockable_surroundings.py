@@ -8,13 +8,13 @@ from synapse_git.agents import agent_names
 from synapse_git.history.lines.writers import PERSON
 from synapse_git.history.storage.store import FileSet
 from synapse_git.protocol.alerts import Alert, AlertCause
+from synapse_git.repo import operations, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.claims.alerts import Alerts, repository_of
 from synapse_hub.guard.claims.presence import Presence
 from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.lockable.alerts import FileAtRisk
 from synapse_hub.lockable.changes import claim_path
-from synapse_hub.lockable.edits import is_git_writing
 from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 
@@ -28,7 +28,7 @@ class GuardSurroundings:
     _histories: Histories
     _alerts: Alerts
     # By root: the id of the edit history's newest entry, and the user's changed files at that time.
-    _users_files: dict[str, tuple[int, list[FileAtRisk]]] = field(default_factory=dict)
+    _users_files: dict[str, tuple[object, list[FileAtRisk]]] = field(default_factory=dict)
 
     def open_checkout(self, root: str) -> Checkout:
         return self._checkouts.at(root)
@@ -61,16 +61,18 @@ class GuardSurroundings:
 
     def _changed_by_user(self, watched: WatchedCheckout, newest_entry: int) -> list[FileAtRisk]:
         """Return the files with uncommitted changes of the user. What a merge or a rebase has written is not hers."""
-        read_at, files = self._users_files.get(watched.root, (-1, []))
-        if read_at == newest_entry:
+        # A commit adds no entry to the history.
+        stamp = newest_entry, refs.head(watched.recorder.tree.git_dir)
+        read_at, files = self._users_files.get(watched.root, (None, []))
+        if read_at == stamp:
             return files
         if _paths_of_user(watched):
             # The files that a slow pull has written look like her changes, until the history has recorded its end.
-            if is_git_writing(self._checkouts.at(watched.root)):
+            if operations.has_fresh_lock(watched.recorder.tree.git_dir):
                 return files
             watched.sync()
         files = self._files(watched.root, _paths_of_user(watched))
-        self._users_files[watched.root] = newest_entry, files
+        self._users_files[watched.root] = stamp, files
         return files
 
     def _files(self, root: str, paths: Collection[str]) -> list[FileAtRisk]:
