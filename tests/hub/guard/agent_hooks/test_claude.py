@@ -78,8 +78,8 @@ def test_an_edit_claims_for_its_session_until_the_session_ends(box: Box, project
     assert before(one, project / "src/a.py") == FREE
     assert me in before(two, project / "src/a.py")
     news = two.start_session().text
-    assert len(news.splitlines()) == 4
-    assert f"{me}: docs, src/a.py (the longest claim lasts for another 59 min)" in news
+    assert len(news.splitlines()) == 3
+    assert f"{me}: docs (for another 59 min)" in news
     assert one.end_session().text == ""
     assert before(two, project / "src/a.py") == FREE
     assert held(box) == {named(box, "claude", "s2"): ["src/a.py"]}
