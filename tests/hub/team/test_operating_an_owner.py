@@ -222,8 +222,7 @@ def test_an_operator_sees_unloaded_settings_and_changes_of_members(team):
 def test_the_documented_script_for_a_handwritten_team_works(box, tmp_path):
     if not shutil.which("openssl") or box.run("openssl", "genpkey", "-algorithm", "ed25519").code:
         pytest.skip("there is no openssl that knows Ed25519")
-    section = OWNER.read_text().partition("## Write a team by hand")[2]
-    script = section.partition("```sh\n")[2].partition("```")[0]
+    script = (OWNER.parent.parent / "team-files.sh").read_text()
     upstream = origin(box)
     script = script.replace("10.0.0.9:8731", f"127.0.0.1:{free_port()}")
     box.done("sh", "-ec", script.replace("git@example.com:acme/api.git", str(upstream)))
