@@ -3,7 +3,7 @@
 import pytest
 
 from tests.hub.team.hosts import pair
-from tests.hub.team.test_lockable_files import holder_of, on_the_forge, settled, sh, start_gallery
+from tests.hub.team.lockable_gallery import holder_of, on_the_forge, settled, sh, start_gallery
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
 from tests.support.hooking import refused
