@@ -140,9 +140,8 @@ class WorkReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         """
         wanted = {*map(fold, paths)}
         lines = [line for line in self.lines if fold(from_wire(line.path)) in wanted]
-        is_finished = bool(lines) and {fold(from_wire(line.path)) for line in lines} <= {
-            *map(fold, self.finished_paths)
-        }
+        reported = {fold(from_wire(line.path)) for line in lines}
+        is_finished = bool(reported) and reported.issubset(map(fold, self.finished_paths))
         finished = [branch for branch in self.branches or () if branch.is_work and is_finished]
         return {
             "branches": sorted({branch.name for branch in self.branches or ()}),
