@@ -9,8 +9,8 @@ from dataclasses import dataclass
 
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.event_loop import EventLoop
-from synapse_hub.guard.claims.checks import ClaimChecks
-from synapse_hub.guard.claims.presence import Presence
+from synapse_hub.guard.claims.checking.checks import ClaimChecks
+from synapse_hub.guard.claims.checking.presence import Presence
 from synapse_hub.guard.line_authors.authorship import Authorship
 from synapse_hub.guard.line_authors.checkouts import CheckoutLookup, Checkouts
 from synapse_hub.guard.line_authors.work_owners import WorkOwners

@@ -1,7 +1,7 @@
 """Define what the hub's services may ask about claims that last until a merge.
 
 The answers come from this machine's repositories, which the services do not read themselves. The subclass in
-`guard.claims.merge_watch` gives the real answers.
+`guard.claims.merges.merge_watch` gives the real answers.
 """
 
 from collections.abc import Collection, Mapping

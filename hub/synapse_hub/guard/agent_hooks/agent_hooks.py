@@ -26,9 +26,9 @@ from synapse_hub.guard.agent_hooks.typed_keys import TypedKeys
 from synapse_hub.guard.agent_hooks.typed_yes import TypedYes
 from synapse_hub.guard.agent_hooks.wait_calls import WaitCalls
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.claims.after_commit import AfterCommit
-from synapse_hub.guard.claims.guard_log import GuardLog
-from synapse_hub.guard.claims.proposed_change import Action
+from synapse_hub.guard.claims.checking.guard_log import GuardLog
+from synapse_hub.guard.claims.checking.proposed_change import Action
+from synapse_hub.guard.claims.lifetime.after_commit import AfterCommit
 from synapse_hub.guard.denial import Denied
 from synapse_hub.guard.dialects import dialect_of, short_denials
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Dialect, Malformed, Moment, UnknownSender, decode, encode

@@ -14,7 +14,7 @@ from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent import patch_context
 from synapse_hub.guard.calls.intent.call_intent import Intent, input_digest
 from synapse_hub.guard.calls.intent.patch_hunks import PatchHunk
-from synapse_hub.guard.claims.checks import ClaimChecks
+from synapse_hub.guard.claims.checking.checks import ClaimChecks
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.notices import failed_edits

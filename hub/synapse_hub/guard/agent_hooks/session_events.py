@@ -27,7 +27,7 @@ from synapse_hub.guard.agent_hooks.turn_ends import TurnEnds
 from synapse_hub.guard.calls.checks.edit_claims import UNIDENTIFIED
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import call_id
-from synapse_hub.guard.claims.claim_ends import ClaimEnds
+from synapse_hub.guard.claims.lifetime.claim_ends import ClaimEnds
 from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import AgentEvent, Moment, TaskKind
 from synapse_hub.guard.line_authors import sync_points, triggers

@@ -48,8 +48,8 @@ from synapse_hub.guard.calls.records.index_record import IndexRecord
 from synapse_hub.guard.calls.records.running_record import RunningRecords
 from synapse_hub.guard.calls.records.snapshot import CallSnapshot
 from synapse_hub.guard.calls.records.watched_pulls import WatchedPull
-from synapse_hub.guard.claims.claim_ends import ClaimEnds
-from synapse_hub.guard.claims.guard_log import GuardLog
+from synapse_hub.guard.claims.checking.guard_log import GuardLog
+from synapse_hub.guard.claims.lifetime.claim_ends import ClaimEnds
 from synapse_hub.guard.denial import Denied
 from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import AgentEvent

@@ -22,7 +22,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.agent_hooks.open_calls import OpenCalls
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.records import transcripts
-from synapse_hub.guard.claims.claim_ends import ClaimEnds
+from synapse_hub.guard.claims.lifetime.claim_ends import ClaimEnds
 from synapse_hub.guard.dialects import DIALECTS
 from synapse_hub.guard.dialects.agent_event import BackgroundTask, Dialect, Moment, TaskKind
 from synapse_hub.guard.line_authors.agent_turns import AgentTurns

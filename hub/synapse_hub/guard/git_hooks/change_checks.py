@@ -19,10 +19,10 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.checkouts.reset_reverts import ResetReverts, Reverted
-from synapse_hub.guard.claims import commit_check, overrides, proposed_change
-from synapse_hub.guard.claims.commit_check import CommitCheck
-from synapse_hub.guard.claims.guard_log import GuardLog
-from synapse_hub.guard.claims.proposed_change import ProposedChange
+from synapse_hub.guard.claims.checking import commit_check, overrides, proposed_change
+from synapse_hub.guard.claims.checking.commit_check import CommitCheck
+from synapse_hub.guard.claims.checking.guard_log import GuardLog
+from synapse_hub.guard.claims.checking.proposed_change import ProposedChange
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.git_hooks import line_owner_check, refusal_context, secret_check, stray_check
 from synapse_hub.guard.git_hooks.inspection import NO_COMMIT, Inspection, Objector, Staged

@@ -16,9 +16,9 @@ from synapse_git.repo.git_objects import GitObjects
 from synapse_hub.checkouts import changed_paths, index_entries
 from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.core.claim import comparable, tree_key
-from synapse_hub.guard.claims import overrides, proposed_change
-from synapse_hub.guard.claims.guard_log import GuardLog
-from synapse_hub.guard.claims.proposed_change import Action
+from synapse_hub.guard.claims.checking import overrides, proposed_change
+from synapse_hub.guard.claims.checking.guard_log import GuardLog
+from synapse_hub.guard.claims.checking.proposed_change import Action
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.git_hooks import running_commit
 from synapse_hub.guard.rules.wording import git_changes

@@ -4,8 +4,8 @@ from collections.abc import Callable, Collection, Sequence
 from typing import NamedTuple
 
 from synapse_hub.checkouts.reset_reverts import Reverted
-from synapse_hub.guard.claims.commit_check import ClaimsVerdict
-from synapse_hub.guard.claims.proposed_change import ProposedChange
+from synapse_hub.guard.claims.checking.commit_check import ClaimsVerdict
+from synapse_hub.guard.claims.checking.proposed_change import ProposedChange
 from synapse_hub.guard.rules.model.facts import Commit, Finding, GitChange
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.shell.model.effects import CommitOptions

@@ -21,7 +21,7 @@ from synapse_git.agents import agent_names, rights
 from synapse_git.agents.rights import Permission, Verb
 from synapse_git.base import path_lists, texts
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.claims.proposed_change import ProposedChange
+from synapse_hub.guard.claims.checking.proposed_change import ProposedChange
 from synapse_hub.guard.git_hooks import committed_corrections, refusal_context
 from synapse_hub.guard.git_hooks.inspection import Staged
 from synapse_hub.guard.rules.files import commit_lookups

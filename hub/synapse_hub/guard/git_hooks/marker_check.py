@@ -15,9 +15,9 @@ from synapse_git.merging.taken_sides import TakenSide
 from synapse_git.repo import left_markers
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.left_markers import LeftMarker
-from synapse_hub.guard.claims import overrides, proposed_change
-from synapse_hub.guard.claims.guard_log import GuardLog
-from synapse_hub.guard.claims.proposed_change import Action
+from synapse_hub.guard.claims.checking import overrides, proposed_change
+from synapse_hub.guard.claims.checking.guard_log import GuardLog
+from synapse_hub.guard.claims.checking.proposed_change import Action
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.line_authors import git_operation
 from synapse_hub.guard.sessions.authors import Author

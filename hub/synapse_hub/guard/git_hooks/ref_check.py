@@ -10,10 +10,10 @@ import os
 from synapse_git.repo import checkout, git, guard_settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import changed_paths
-from synapse_hub.guard.claims import overrides
-from synapse_hub.guard.claims.after_commit import AfterCommit
-from synapse_hub.guard.claims.guard_log import GuardLog
-from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
+from synapse_hub.guard.claims.checking import overrides
+from synapse_hub.guard.claims.checking.guard_log import GuardLog
+from synapse_hub.guard.claims.checking.proposed_change import Action, ProposedChange
+from synapse_hub.guard.claims.lifetime.after_commit import AfterCommit
 from synapse_hub.guard.git_hooks import running_command
 from synapse_hub.guard.git_hooks.change_checks import ChangeChecks
 from synapse_hub.guard.guard import Guard

@@ -8,8 +8,8 @@ from dataclasses import replace
 from synapse_git.repo import git
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.checkouts.changed_paths import in_tree
-from synapse_hub.guard.claims.problems import Problem
-from synapse_hub.guard.claims.proposed_change import ProposedChange
+from synapse_hub.guard.claims.checking.problems import Problem
+from synapse_hub.guard.claims.checking.proposed_change import ProposedChange
 from synapse_hub.guard.git_hooks import running_commit
 from synapse_hub.guard.git_hooks.inspection import Staged
 from synapse_hub.guard.line_authors import git_operation

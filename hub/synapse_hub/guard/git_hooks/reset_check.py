@@ -6,8 +6,8 @@ them.
 
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.reset_reverts import ResetReverts, Reverted
-from synapse_hub.guard.claims import proposed_change
-from synapse_hub.guard.claims.proposed_change import ProposedChange
+from synapse_hub.guard.claims.checking import proposed_change
+from synapse_hub.guard.claims.checking.proposed_change import ProposedChange
 from synapse_hub.guard.git_hooks.inspection import Staged
 from synapse_hub.guard.line_authors import git_operation
 from synapse_hub.guard.rules.model.facts import Finding, RevertingCommit

@@ -8,10 +8,10 @@ from dataclasses import dataclass
 
 from synapse_git.repo import guard_settings, operations
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.claims.after_commit import AfterCommit
-from synapse_hub.guard.claims.checks import ClaimChecks
-from synapse_hub.guard.claims.guard_log import GuardLog
-from synapse_hub.guard.claims.proposed_change import Action
+from synapse_hub.guard.claims.checking.checks import ClaimChecks
+from synapse_hub.guard.claims.checking.guard_log import GuardLog
+from synapse_hub.guard.claims.checking.proposed_change import Action
+from synapse_hub.guard.claims.lifetime.after_commit import AfterCommit
 from synapse_hub.guard.git_hooks import reset_check
 from synapse_hub.guard.git_hooks.change_checks import ChangeChecks
 from synapse_hub.guard.sessions.authors import Author

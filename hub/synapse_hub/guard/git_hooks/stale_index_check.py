@@ -8,7 +8,7 @@ import os
 
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts import stale_index
-from synapse_hub.guard.claims import overrides, proposed_change
+from synapse_hub.guard.claims.checking import overrides, proposed_change
 from synapse_hub.guard.git_hooks import running_commit
 from synapse_hub.guard.line_authors import git_operation
 from synapse_hub.guard.rules import enforcement

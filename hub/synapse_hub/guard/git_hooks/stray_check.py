@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
+from synapse_hub.guard.claims.checking.proposed_change import Action, ProposedChange
 from synapse_hub.guard.line_authors import git_operation
 from synapse_hub.guard.rules.files import stray_entries
 from synapse_hub.guard.rules.model.facts import Place, StrayEntries

@@ -11,9 +11,9 @@ from synapse_git.changes.uncommitted.adoption import AdoptRequest
 from synapse_git.history import sharing
 from synapse_git.history.sharing import Shared
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.claims.checks import ClaimChecks
-from synapse_hub.guard.claims.claim_ends import ClaimEnds
-from synapse_hub.guard.claims.presence import Presence
+from synapse_hub.guard.claims.checking.checks import ClaimChecks
+from synapse_hub.guard.claims.checking.presence import Presence
+from synapse_hub.guard.claims.lifetime.claim_ends import ClaimEnds
 from synapse_hub.guard.sessions.notice_kinds import Adopted, Remark
 from synapse_hub.guard.sessions.registry import Sessions
 

@@ -25,7 +25,7 @@ from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.errors import SynapseError
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.claim import Claim, comparable
-from synapse_hub.guard.claims.presence import Presence
+from synapse_hub.guard.claims.checking.presence import Presence
 from synapse_hub.guard.handovers.after_adoption import AfterAdoption
 from synapse_hub.guard.line_authors import passing
 from synapse_hub.guard.line_authors.checkouts import CheckoutLookup, Checkouts

@@ -37,7 +37,7 @@ from synapse_git.repo import checkout, guard_settings, running_hooks
 from synapse_git.repo.project_hooks import LONGEST_HOOKS_S
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.events import WorkLost
-from synapse_hub.guard.claims.line_claims import LineClaims
+from synapse_hub.guard.claims.checking.line_claims import LineClaims
 from synapse_hub.guard.line_authors import shown_work
 from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.guard.losses import rejections, shown_stashes, stale_writes

@@ -21,8 +21,8 @@ from synapse_git.repo.git_objects import GITLINK
 from synapse_git.repo.project_hooks import LONGEST_HOOKS_S
 from synapse_hub.core.foreign_edits import SeenChange
 from synapse_hub.event_loop import EventLoop
-from synapse_hub.guard.claims import inheritance
-from synapse_hub.guard.claims.line_claims import LineClaims
+from synapse_hub.guard.claims.checking.line_claims import LineClaims
+from synapse_hub.guard.claims.lifetime import inheritance
 from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.guard.losses.approved_changes import ApprovedCalls, is_approved
 from synapse_hub.guard.losses.loss_reports import LossReports

@@ -20,8 +20,8 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.core.claim import Claim, tree_key
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.claims import inheritance
-from synapse_hub.guard.claims.checks import ClaimChecks
+from synapse_hub.guard.claims.checking.checks import ClaimChecks
+from synapse_hub.guard.claims.lifetime import inheritance
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.notices import claim_wording, introduction, worktree_notices
 from synapse_hub.guard.sessions.registry import Sessions

@@ -25,7 +25,7 @@ from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.core.events import ForeignEditSeen
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.claims.checks import ClaimChecks
+from synapse_hub.guard.claims.checking.checks import ClaimChecks
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.notices import claim_wording
 from synapse_hub.guard.rules.model.facts import Place

@@ -25,7 +25,7 @@ from synapse_git.protocol.conflict import Break, Clash, Conflict, Party
 from synapse_git.repo import base_distance, mainlines, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.claims.line_claims import LineClaims
+from synapse_hub.guard.claims.checking.line_claims import LineClaims
 from synapse_hub.guard.dialects.agent_event import Moment
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.notices import excerpts

@@ -17,7 +17,7 @@ from synapse_git.history.storage.store import FileSet
 from synapse_git.repo import settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
-from synapse_hub.guard.claims.checks import ClaimChecks
+from synapse_hub.guard.claims.checking.checks import ClaimChecks
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.sessions import delegates
 from synapse_hub.guard.sessions.notices import Notices

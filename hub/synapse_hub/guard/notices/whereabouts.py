@@ -23,7 +23,7 @@ from synapse_git.repo import checkout, git, reflogs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import read_intent
-from synapse_hub.guard.claims import move_notices
+from synapse_hub.guard.claims.lifetime import move_notices
 from synapse_hub.guard.dialects.agent_event import Moment
 from synapse_hub.guard.line_authors.git_operation import rebase_key
 from synapse_hub.guard.line_authors.work_owners import WorkOwners

@@ -19,7 +19,7 @@ from synapse_git.history.storage.records import EntryKind
 from synapse_git.history.storage.store import Stored
 from synapse_git.repo import checkout, commit_lists, refs
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.claims import after_undo, move_notices
+from synapse_hub.guard.claims.lifetime import after_undo, move_notices
 from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.notices import commit_loss_reports, line_notices, loss_wording

@@ -17,7 +17,7 @@ from synapse_git.changes.undo.held_lines import Targets
 from synapse_git.changes.undo.request import UndoRequest
 from synapse_git.history.lines.writers import Writer
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.claims.line_claims import LineClaims
+from synapse_hub.guard.claims.checking.line_claims import LineClaims
 
 BySuccessor = Mapping[str, Sequence[str]]
 """For each successor, the files in which it would lose lines."""

@@ -18,7 +18,7 @@ from synapse_hub.core import notices
 from synapse_hub.guard.calls.checks.call_checks import AllowedCall
 from synapse_hub.guard.calls.checks.given_answers import GivenAnswers
 from synapse_hub.guard.calls.intent.call_intent import Intent
-from synapse_hub.guard.claims.claim_ends import ClaimEnds
+from synapse_hub.guard.claims.lifetime.claim_ends import ClaimEnds
 from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.guard.sessions import mail_delivery
 from synapse_hub.guard.sessions.approvals import ApprovalBeforeCall

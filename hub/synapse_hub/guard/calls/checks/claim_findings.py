@@ -10,7 +10,7 @@ from synapse_git.agents.rights import Permission
 from synapse_git.base import repo_paths
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
-from synapse_hub.guard.claims import problems
+from synapse_hub.guard.claims.checking import problems
 from synapse_hub.guard.rules.model.check_context import CheckContext
 from synapse_hub.guard.rules.model.facts import ChangedLines, Claimed, File, Finding, Loss
 from synapse_hub.guard.rules.verdicts.decision import Decision

@@ -17,7 +17,7 @@ from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent
 from synapse_hub.guard.calls.records.running_record import RunningRecords
 from synapse_hub.guard.calls.records.snapshot import CallSnapshot
-from synapse_hub.guard.claims.presence import Presence
+from synapse_hub.guard.claims.checking.presence import Presence
 from synapse_hub.guard.line_authors.authorship import Authorship
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.sessions import delegates

@@ -25,8 +25,8 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GITLINK
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.core.claim import Claim
-from synapse_hub.guard.claims.checks import ClaimChecks
-from synapse_hub.guard.claims.presence import Presence
+from synapse_hub.guard.claims.checking.checks import ClaimChecks
+from synapse_hub.guard.claims.checking.presence import Presence
 from synapse_hub.guard.line_authors.authorship import Authorship
 from synapse_hub.guard.line_authors.checkouts import CheckoutLookup
 from synapse_hub.guard.line_authors.work_owners import WorkOwners, changed_lately

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple, assert_never
 
 from synapse_git.agents.rights import Relation, Verb
 from synapse_git.base import repo_paths
-from synapse_hub.guard.claims import problems
+from synapse_hub.guard.claims.checking import problems
 from synapse_hub.guard.rules.model.facts import (
     AtWork,
     ChangedLines,

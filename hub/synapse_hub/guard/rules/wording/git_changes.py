@@ -25,7 +25,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.checkouts.reset_reverts import Reverted
-from synapse_hub.guard.claims import problems
+from synapse_hub.guard.claims.checking import problems
 from synapse_hub.guard.denial import Explanation
 from synapse_hub.guard.rules.model.facts import ChangeContext, Commit, GitChange, Place
 from synapse_hub.guard.rules.model.owners import PERSON

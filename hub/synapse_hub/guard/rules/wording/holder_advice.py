@@ -15,7 +15,7 @@ from synapse_git.agents.wait_graph import WaitGraph
 from synapse_git.base import texts
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core import refusals
-from synapse_hub.guard.claims import problems
+from synapse_hub.guard.claims.checking import problems
 from synapse_hub.guard.denial import Explanation
 from synapse_hub.guard.rules.model.facts import ChangedLines, Claimed
 from synapse_hub.guard.rules.model.owners import Owner

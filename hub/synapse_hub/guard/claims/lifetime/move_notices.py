@@ -14,8 +14,8 @@ from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.core.commands import RecordEvent
 from synapse_hub.core.verdict import Query
-from synapse_hub.guard.claims.finished import Ending
-from synapse_hub.guard.claims.proposed_change import Action
+from synapse_hub.guard.claims.checking.proposed_change import Action
+from synapse_hub.guard.claims.lifetime.finished import Ending
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.sessions.notice_kinds import Committed
 from synapse_hub.guard.sessions.registry import Sessions

@@ -10,8 +10,8 @@ from synapse_git.history.storage.store import FileSet
 from synapse_git.protocol.alerts import Alert, AlertCause
 from synapse_git.repo import operations, refs
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.claims.alerts import Alerts, repository_of
-from synapse_hub.guard.claims.presence import Presence
+from synapse_hub.guard.claims.checking.presence import Presence
+from synapse_hub.guard.claims.lockable_files.alerts import Alerts, repository_of
 from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.lockable.alerts import FileAtRisk
 from synapse_hub.lockable.changes import claim_path

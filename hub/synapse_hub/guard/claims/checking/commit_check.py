@@ -20,10 +20,10 @@ from synapse_hub.core.claim import tree_key
 from synapse_hub.core.refusals import Refusal, Rejected
 from synapse_hub.core.verdict import Query
 from synapse_hub.event_loop import EventLoop
-from synapse_hub.guard.claims import trials
-from synapse_hub.guard.claims.presence import Presence
-from synapse_hub.guard.claims.problems import Problem
-from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
+from synapse_hub.guard.claims.checking import trials
+from synapse_hub.guard.claims.checking.presence import Presence
+from synapse_hub.guard.claims.checking.problems import Problem
+from synapse_hub.guard.claims.checking.proposed_change import Action, ProposedChange
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.service.callers import Caller, of_user
 from synapse_hub.service.services import Services

@@ -27,9 +27,9 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import Paths, in_tree
 from synapse_hub.core.claim import Claim, comparable
 from synapse_hub.core.events import ClaimGranted, ClaimReleased, Event, LeaseExpired
-from synapse_hub.guard.claims.checks import ClaimChecks
-from synapse_hub.guard.claims.line_claims import certain_agents
-from synapse_hub.guard.claims.presence import Presence
+from synapse_hub.guard.claims.checking.checks import ClaimChecks
+from synapse_hub.guard.claims.checking.line_claims import certain_agents
+from synapse_hub.guard.claims.checking.presence import Presence
 from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.threads import in_thread

@@ -11,8 +11,8 @@ from enum import Enum, auto
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
 from synapse_git.repo.spelling import Spelling
-from synapse_hub.guard.claims.line_claims import LineClaims
-from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
+from synapse_hub.guard.claims.checking.line_claims import LineClaims
+from synapse_hub.guard.claims.checking.proposed_change import Action, ProposedChange
 from synapse_hub.service.services import Services
 
 

@@ -17,8 +17,8 @@ from synapse_git.history.recording.recorder import RecordedChange, Recorder
 from synapse_git.history.storage import turns
 from synapse_git.history.storage.records import Entry
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.claims.claim_ends import ClaimEnds
-from synapse_hub.guard.claims.merge_watch import MergeWatch
+from synapse_hub.guard.claims.lifetime.claim_ends import ClaimEnds
+from synapse_hub.guard.claims.merges.merge_watch import MergeWatch
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.sessions.notice_kinds import Undone, UndoReversed, undo_key
 from synapse_hub.guard.sessions.registry import Sessions

@@ -17,8 +17,8 @@ from synapse_git.repo.spelling import Spelling
 from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.core.claim import Claim
 from synapse_hub.event_loop import EventLoop
-from synapse_hub.guard.claims.claim_passing import ClaimPassing
-from synapse_hub.guard.claims.finished import Ending, Occasion, finished_paths
+from synapse_hub.guard.claims.lifetime.claim_passing import ClaimPassing
+from synapse_hub.guard.claims.lifetime.finished import Ending, Occasion, finished_paths
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.sessions.registry import Sessions

@@ -23,12 +23,12 @@ from synapse_git.repo import checkout, guard_settings, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import in_tree
 from synapse_hub.core.claim import Claim
-from synapse_hub.guard.claims.claim_ends import ClaimEnds
-from synapse_hub.guard.claims.finished import Occasion
-from synapse_hub.guard.claims.local_clones import LocalClones
-from synapse_hub.guard.claims.merged_commits import MergedCommits
-from synapse_hub.guard.claims.watched_claims import Findings, PollCache, WatchedClaim, covered_files
-from synapse_hub.guard.claims.work_file import WorkFile
+from synapse_hub.guard.claims.lifetime.claim_ends import ClaimEnds
+from synapse_hub.guard.claims.lifetime.finished import Occasion
+from synapse_hub.guard.claims.merges.local_clones import LocalClones
+from synapse_hub.guard.claims.merges.merged_commits import MergedCommits
+from synapse_hub.guard.claims.merges.watched_claims import Findings, PollCache, WatchedClaim, covered_files
+from synapse_hub.guard.claims.merges.work_file import WorkFile
 from synapse_hub.service.services import Services
 
 

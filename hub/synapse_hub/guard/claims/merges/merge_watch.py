@@ -27,13 +27,19 @@ from synapse_git.repo import checkout, operations
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.event_loop import EventLoop
-from synapse_hub.guard.claims.claim_ends import ClaimEnds
-from synapse_hub.guard.claims.local_clones import LocalClones
-from synapse_hub.guard.claims.merged_commits import MergedCommits
-from synapse_hub.guard.claims.scan_sender import ScanSender
-from synapse_hub.guard.claims.watched_claims import HoldersChange, HoldersPushes, PollCache, WatchedClaim, covered_files
-from synapse_hub.guard.claims.work_file import WorkFile
-from synapse_hub.guard.claims.work_scanner import WorkScanner, ends_at_merge
+from synapse_hub.guard.claims.lifetime.claim_ends import ClaimEnds
+from synapse_hub.guard.claims.merges.local_clones import LocalClones
+from synapse_hub.guard.claims.merges.merged_commits import MergedCommits
+from synapse_hub.guard.claims.merges.scan_sender import ScanSender
+from synapse_hub.guard.claims.merges.watched_claims import (
+    HoldersChange,
+    HoldersPushes,
+    PollCache,
+    WatchedClaim,
+    covered_files,
+)
+from synapse_hub.guard.claims.merges.work_file import WorkFile
+from synapse_hub.guard.claims.merges.work_scanner import WorkScanner, ends_at_merge
 from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.lockable.reconciler import Reconciler
 from synapse_hub.service.known_merges import KnownMerges

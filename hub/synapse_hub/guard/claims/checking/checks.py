@@ -15,11 +15,11 @@ from synapse_hub.core.claim import tree_key
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.core.verdict import Query
 from synapse_hub.event_loop import EventLoop
-from synapse_hub.guard.claims import trials
-from synapse_hub.guard.claims.line_claims import LineClaims
-from synapse_hub.guard.claims.presence import Presence
-from synapse_hub.guard.claims.problems import RESERVE, Problem, by_policy
-from synapse_hub.guard.claims.proposed_change import Action
+from synapse_hub.guard.claims.checking import trials
+from synapse_hub.guard.claims.checking.line_claims import LineClaims
+from synapse_hub.guard.claims.checking.presence import Presence
+from synapse_hub.guard.claims.checking.problems import RESERVE, Problem, by_policy
+from synapse_hub.guard.claims.checking.proposed_change import Action
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.service.callers import Caller, of_user
 from synapse_hub.service.services import Services

@@ -8,7 +8,7 @@ from synapse_git.base import texts
 from synapse_hub.core.name_ownership import name_owned_refusal
 from synapse_hub.core.refusals import Rejected
 from synapse_hub.event_loop import EventLoop
-from synapse_hub.guard.claims.problems import Problem
+from synapse_hub.guard.claims.checking.problems import Problem
 from synapse_hub.service.problems import problem_document
 from synapse_hub.service.services import Services
 

@@ -8,8 +8,8 @@ from synapse_git.history.recording.losses.rewinds import REWIND
 from synapse_git.history.recording.recorder import RecordedChange
 from synapse_git.repo import guard_settings
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.claims.claim_ends import ClaimEnds
-from synapse_hub.guard.claims.finished import Occasion
+from synapse_hub.guard.claims.lifetime.claim_ends import ClaimEnds
+from synapse_hub.guard.claims.lifetime.finished import Occasion
 
 
 def end_claims(claim_ends: ClaimEnds, here: Checkout, changes: Sequence[RecordedChange]) -> None:

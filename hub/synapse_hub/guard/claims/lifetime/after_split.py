@@ -2,7 +2,7 @@
 
 from synapse_git.changes.undo.request import UndoRequest, UndoResult
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.guard.claims.after_undo import AfterUndo
+from synapse_hub.guard.claims.lifetime.after_undo import AfterUndo
 from synapse_hub.guard.sessions.notice_kinds import SplitOff
 from synapse_hub.guard.sessions.registry import Sessions
 

@@ -10,7 +10,7 @@ from synapse_git.repo.guard_settings import Policy
 from synapse_hub.checkouts import changed_paths
 from synapse_hub.checkouts.changed_paths import ChangedPaths, in_tree
 from synapse_hub.core.verdict import Query
-from synapse_hub.guard.claims import overrides
+from synapse_hub.guard.claims.checking import overrides
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.transport.hook_call import HookCall
 

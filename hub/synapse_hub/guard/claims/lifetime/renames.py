@@ -15,7 +15,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.head_moves import ReflogMove
 from synapse_hub.core.claim import Claim
 from synapse_hub.event_loop import EventLoop
-from synapse_hub.guard.claims.finished import Ending
+from synapse_hub.guard.claims.lifetime.finished import Ending
 from synapse_hub.service.services import Services
 from synapse_hub.service.team import claim_work
 

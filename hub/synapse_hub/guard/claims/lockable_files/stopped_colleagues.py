@@ -15,7 +15,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.views import marks
 from synapse_hub.core import notices
 from synapse_hub.core.events import Event, MessageSent
-from synapse_hub.guard.claims.alerts import Alerts
+from synapse_hub.guard.claims.lockable_files.alerts import Alerts
 from synapse_hub.service.services import Services
 from synapse_hub.threads import in_background
 

@@ -25,7 +25,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import Paths
 from synapse_hub.core.claim import Claim, comparable
 from synapse_hub.core.foreign_edits import claims_at
-from synapse_hub.guard.claims.persons_claims import PersonsClaims
+from synapse_hub.guard.claims.checking.persons_claims import PersonsClaims
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.service.services import Services
 

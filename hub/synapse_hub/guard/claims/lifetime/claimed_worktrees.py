@@ -7,7 +7,7 @@ from contextlib import suppress
 from synapse_git.base import files, repo_paths
 from synapse_git.base.errors import SynapseError
 from synapse_git.repo import checkout, checkout_ids, refs
-from synapse_hub.guard.claims.after_commit import AfterCommit
+from synapse_hub.guard.claims.lifetime.after_commit import AfterCommit
 from synapse_hub.guard.line_authors.checkouts import Checkouts
 from synapse_hub.service.services import Services
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from synapse_git.claimed_work.report import WorkReport
 from synapse_hub.core.claim import Claim
 from synapse_hub.event_loop import EventLoop
-from synapse_hub.guard.claims.watched_claims import WatchedClaim
+from synapse_hub.guard.claims.merges.watched_claims import WatchedClaim
 from synapse_hub.lockable.reconciler import Reconciler
 from synapse_hub.service.services import Services
 from synapse_hub.service.team import claim_work

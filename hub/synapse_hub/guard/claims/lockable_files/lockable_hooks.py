@@ -15,8 +15,9 @@ from synapse_git.protocol.alerts import AlertCause
 from synapse_git.repo import git, lockable_files, operations, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
-from synapse_hub.guard.claims import alerts, proposed_change
-from synapse_hub.guard.claims.alerts import Alerts
+from synapse_hub.guard.claims.checking import proposed_change
+from synapse_hub.guard.claims.lockable_files import alerts
+from synapse_hub.guard.claims.lockable_files.alerts import Alerts
 from synapse_hub.guard.denial import Denied, Explanation
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.sessions.authors import Author

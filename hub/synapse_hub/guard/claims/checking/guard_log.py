@@ -13,7 +13,7 @@ from synapse_hub.checkouts.changed_paths import ChangedPaths, in_tree
 from synapse_hub.core.commands import RecordEvent, RecordOverride
 from synapse_hub.core.events import GuardDenied, GuardOverridden
 from synapse_hub.event_loop import EventLoop
-from synapse_hub.guard.claims.proposed_change import Action, ProposedChange
+from synapse_hub.guard.claims.checking.proposed_change import Action, ProposedChange
 from synapse_hub.guard.denial import Denied
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.service.services import Services

@@ -1,0 +1,1 @@
+"""Check edits and Git's changes against the claims, and claim what an agent edits."""
