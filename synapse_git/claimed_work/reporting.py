@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from synapse_git.base.repo_paths import to_wire
 from synapse_git.claimed_work import arrival
 from synapse_git.claimed_work.report import ReportedBranch, ReportedFile, WorkReport
-from synapse_git.claimed_work.tracking import Branches, Covered, Unmerged, Work
+from synapse_git.claimed_work.tracking import Branches, ClaimTracking, Covered, Unmerged
 from synapse_git.repo import git
 from synapse_git.repo.branch_refs import FETCHED, Ref
 
@@ -26,7 +26,9 @@ class _RemoteCommit(NamedTuple):
     unmerged: Unmerged
 
 
-def write(work: Work, snapshot: Branches, by_ref: Mapping[str, Unmerged | None], covered: Covered) -> WorkReport:
+def write(
+    work: ClaimTracking, snapshot: Branches, by_ref: Mapping[str, Unmerged | None], covered: Covered
+) -> WorkReport:
     """Return the report for one clone. The caller sets ``has_further_work`` if some work is uncommitted.
 
     Args:
@@ -78,7 +80,9 @@ def _is_remote_tracking(ref: str) -> bool:
     return ref.startswith(FETCHED)
 
 
-def _work_on_remote(work: Work, snapshot: Branches, unmerged_refs: Mapping[str, Unmerged]) -> list[_RemoteCommit]:
+def _work_on_remote(
+    work: ClaimTracking, snapshot: Branches, unmerged_refs: Mapping[str, Unmerged]
+) -> list[_RemoteCommit]:
     """List the unmerged work that the clone's remote-tracking refs show."""
     found = []
     for ref in sorted(unmerged_refs):
@@ -87,7 +91,7 @@ def _work_on_remote(work: Work, snapshot: Branches, unmerged_refs: Mapping[str, 
     return found
 
 
-def _unmerged_pushes(work: Work, snapshot: Branches, covered: Covered) -> list[_RemoteCommit]:
+def _unmerged_pushes(work: ClaimTracking, snapshot: Branches, covered: Covered) -> list[_RemoteCommit]:
     """List the holder's unmerged pushes. The `pre-push` hook records a push before any ref shows it."""
     found = []
     for branch, push in sorted(work.pushes.items()):
@@ -96,7 +100,7 @@ def _unmerged_pushes(work: Work, snapshot: Branches, covered: Covered) -> list[_
     return found
 
 
-def _likely_base(work: Work, snapshot: Branches, pushes: Sequence[_RemoteCommit]) -> Ref | None:
+def _likely_base(work: ClaimTracking, snapshot: Branches, pushes: Sequence[_RemoteCommit]) -> Ref | None:
     """Guess the base of a claim without unmerged work, from the branch on which it was taken, or else from a push."""
     if work.granted_on:
         names = snapshot.base_names(work.granted_on, snapshot.tip(work.granted_on))
@@ -106,7 +110,7 @@ def _likely_base(work: Work, snapshot: Branches, pushes: Sequence[_RemoteCommit]
 
 
 def _commits_to_merge(
-    work: Work, snapshot: Branches, from_refs: list[_RemoteCommit], pushes: list[_RemoteCommit]
+    work: ClaimTracking, snapshot: Branches, from_refs: list[_RemoteCommit], pushes: list[_RemoteCommit]
 ) -> set[str]:
     """Return the pushed commits that must be merged before the claim ends."""
     # If Ana is pushing a new version of a branch, only that version must be merged. The report still lists the version

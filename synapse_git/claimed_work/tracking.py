@@ -7,7 +7,7 @@ Ana claims ``src/``, and so becomes the claim's "holder". The claim's "work" is 
 - on any other branch on which she commits afterwards.
 
 The "base" of a branch is the long-lived branch, such as main, that it will be merged into. A merged branch looks just
-like a new one, and it is often deleted. So `Work` remembers each branch as it was when it last had unmerged work.
+like a new one, and it is often deleted. So `ClaimTracking` remembers each branch as it was when it last had unmerged work.
 
 Paths are spelled as in Git. Functions may raise `CheckoutError`.
 """
@@ -68,7 +68,7 @@ class Push(msgspec.Struct, frozen=True):
     new: str
 
 
-class Work(msgspec.Struct):
+class ClaimTracking(msgspec.Struct):
     """What is remembered of one claim in one repository. It is stored on disk. Refs have their full names.
 
     Attributes:
@@ -306,7 +306,7 @@ def earlier_pushes(snapshot: Branches, covered: Covered) -> dict[str, Push]:
     return pushes
 
 
-def note_commit(work: Work, snapshot: Branches, ref: str, commit: str, covered: Covered) -> None:
+def note_commit(work: ClaimTracking, snapshot: Branches, ref: str, commit: str, covered: Covered) -> None:
     """Track the branch on which the holder has just made ``commit``, if that changes a claimed file."""
     if not commit:
         return
@@ -328,8 +328,10 @@ def note_commit(work: Work, snapshot: Branches, ref: str, commit: str, covered: 
 # ---- the survey ----
 
 
-def survey(work: Work, snapshot: Branches, covered: Covered, elsewhere: Collection[TipElsewhere] = ()) -> Survey:
-    """Bring ``work`` up to date, and compare each of its `Work.changes` with the base.
+def survey(
+    work: ClaimTracking, snapshot: Branches, covered: Covered, elsewhere: Collection[TipElsewhere] = ()
+) -> Survey:
+    """Bring ``work`` up to date, and compare each of its `ClaimTracking.changes` with the base.
 
     Work that one of the branches ``elsewhere`` contains is left to the survey of that clone.
     """
@@ -338,7 +340,7 @@ def survey(work: Work, snapshot: Branches, covered: Covered, elsewhere: Collecti
         _track_stacked_branches(work, snapshot, ref, covered)
     work.pushes = {name: push for name, push in work.pushes.items() if snapshot.unmerged_push(push, covered)}
     for ref, change in work.changes.items():
-        # A deleted branch keeps its entry in `Work.changes`, so no other branch is needed.
+        # A deleted branch keeps its entry in `ClaimTracking.changes`, so no other branch is needed.
         if snapshot.tip(ref):
             _track_moved_commit(work, snapshot, ref, change.tip)
     _update_changes(work, snapshot, covered)
@@ -357,7 +359,7 @@ def _unmerged_files(change: BranchWork, unmerged: Unmerged | None) -> Collection
     return unmerged.files if unmerged else change.files
 
 
-def _track_checkouts(work: Work, snapshot: Branches, covered: Covered) -> None:
+def _track_checkouts(work: ClaimTracking, snapshot: Branches, covered: Covered) -> None:
     """Track the branches on which the holder works in those of her checkouts that still exist."""
     for git_dir in sorted(work.git_dirs & snapshot.heads.keys()):
         if not work.granted_on:
@@ -368,14 +370,14 @@ def _track_checkouts(work: Work, snapshot: Branches, covered: Covered) -> None:
         work.surveyed.add(git_dir)
 
 
-def _record_state_before_claim(work: Work, snapshot: Branches, git_dir: str) -> None:
+def _record_state_before_claim(work: ClaimTracking, snapshot: Branches, git_dir: str) -> None:
     work.granted_on = snapshot.heads[git_dir]
     work.older_stashes = refs.stash(snapshot.common_dir)
     local_branches = [ref for ref in snapshot.mainlines.refs.values() if ref.name.startswith(LOCAL)]
     work.older_tips = {ref.name: ref.commit for ref in local_branches if ref.name != work.granted_on}
 
 
-def _has_work_made_in(git_dir: str, work: Work, snapshot: Branches, covered: Covered) -> bool:
+def _has_work_made_in(git_dir: str, work: ClaimTracking, snapshot: Branches, covered: Covered) -> bool:
     """Return true if a checkout's branch has unmerged commits under the claim that were made there.
 
     A colleague's branch that is only checked out, or built upon, is not the holder's work. Nor is an earlier branch of
@@ -404,7 +406,7 @@ def _has_work_made_in(git_dir: str, work: Work, snapshot: Branches, covered: Cov
     return bool(made_here)
 
 
-def _track_stacked_branches(work: Work, snapshot: Branches, ref: str, covered: Covered) -> None:
+def _track_stacked_branches(work: ClaimTracking, snapshot: Branches, ref: str, covered: Covered) -> None:
     """Track the local branches that are built on the work of ``ref``, and that change claimed files further."""
     tip = snapshot.tip(ref)
     if not tip:
@@ -431,7 +433,7 @@ def _unmerged_commits(
     return {commit.id for commit in commits if covered(commit.paths)}
 
 
-def _track_moved_commit(work: Work, snapshot: Branches, ref: str, commit: str) -> None:
+def _track_moved_commit(work: ClaimTracking, snapshot: Branches, ref: str, commit: str) -> None:
     """If ``commit`` has left ``ref``, track the branches that still have it, as after `git branch later; git reset`."""
     tip = snapshot.tip(ref)
     if tip and snapshot.has_changes(tip, commit):
@@ -441,8 +443,8 @@ def _track_moved_commit(work: Work, snapshot: Branches, ref: str, commit: str) -
         work.branches.setdefault(other, "")
 
 
-def _update_changes(work: Work, snapshot: Branches, covered: Covered) -> None:
-    """Update `Work.changes` from the tip of each tracked branch, and of its pushed copy."""
+def _update_changes(work: ClaimTracking, snapshot: Branches, covered: Covered) -> None:
+    """Update `ClaimTracking.changes` from the tip of each tracked branch, and of its pushed copy."""
     for local, last_known_copy in work.branches.items():
         pushed_copy = snapshot.pushed_to(local) or last_known_copy
         work.branches[local] = pushed_copy
@@ -452,7 +454,7 @@ def _update_changes(work: Work, snapshot: Branches, covered: Covered) -> None:
                 _update_change(work, snapshot, ref, current, covered)
 
 
-def _update_change(work: Work, snapshot: Branches, ref: str, current: BranchWork, covered: Covered) -> None:
+def _update_change(work: ClaimTracking, snapshot: Branches, ref: str, current: BranchWork, covered: Covered) -> None:
     """Remember the unmerged work of ``ref``, or forget the work that the branch itself has dropped."""
     unmerged = snapshot.unmerged(ref, current, covered)
     if unmerged is None:
@@ -469,7 +471,7 @@ def _update_change(work: Work, snapshot: Branches, ref: str, current: BranchWork
             work.changes[ref] = replace(earlier, files=earlier.files - dropped.files)
 
 
-def _store_change(work: Work, snapshot: Branches, ref: str, change: BranchWork, covered: Covered) -> None:
+def _store_change(work: ClaimTracking, snapshot: Branches, ref: str, change: BranchWork, covered: Covered) -> None:
     """Replace the work of ``ref``, but keep the names of its files that are merged by now."""
     earlier = work.changes.get(ref)
     if earlier and (unmerged := snapshot.unmerged(ref, earlier, covered)):
@@ -479,7 +481,7 @@ def _store_change(work: Work, snapshot: Branches, ref: str, change: BranchWork, 
 
 
 def _forget_needless_changes(
-    work: Work, snapshot: Branches, covered: Covered, elsewhere: Collection[TipElsewhere]
+    work: ClaimTracking, snapshot: Branches, covered: Covered, elsewhere: Collection[TipElsewhere]
 ) -> None:
     """Forget the files that are no longer claimed, and the work that goes on in another branch or clone."""
 
@@ -496,7 +498,7 @@ def _forget_needless_changes(
             del work.changes[ref]
 
 
-def _goes_on_in(other: str, ref: str, work: Work, snapshot: Branches) -> bool:
+def _goes_on_in(other: str, ref: str, work: ClaimTracking, snapshot: Branches) -> bool:
     """Return true if the work of ``ref`` goes on in the ref ``other``, so that only the merge of ``other`` matters."""
     tip = work.changes[ref].tip
     is_pushed_copy = other == work.branches.get(ref)
@@ -515,12 +517,12 @@ def _goes_on_in(other: str, ref: str, work: Work, snapshot: Branches) -> bool:
 # ---- work that is on no branch ----
 
 
-def checkouts_with(work: Work, snapshot: Branches) -> list[str]:
+def checkouts_with(work: ClaimTracking, snapshot: Branches) -> list[str]:
     """List the git dirs of the checkouts whose uncommitted changes count as the claim's work."""
     return [git_dir for git_dir, ref in snapshot.heads.items() if git_dir in work.git_dirs or ref in work.branches]
 
 
-def put_aside(work: Work, snapshot: Branches, covered: Covered) -> set[str]:
+def put_aside(work: ClaimTracking, snapshot: Branches, covered: Covered) -> set[str]:
     """Return the claimed files whose changes may be in neither a branch nor a checkout for the moment.
 
     Those were stashed under the claim, as is usual before a pull, or they are being rebased.

@@ -13,7 +13,7 @@ from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.turns.whereabouts import LastPlace
 from synapse_git.changes.uncommitted import patches
-from synapse_git.changes.uncommitted.checkout_work import Work, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, written_by
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.history.storage.store import Store
 from synapse_git.landing import selection
@@ -127,7 +127,7 @@ def patch(
     # The edit history's id of the worktree, or 0 if it has none or the branch has no worktree.
     worktree_id = next((worktree.id for worktree in store.worktrees() if has_worktree and worktree.root == root), 0)
     with closing(GitObjects(here.common_dir)) as objects:
-        work = Work(store, worktree_id, WorkingTree(root, checkout.at(root), objects))
+        work = CheckoutChanges(store, worktree_id, WorkingTree(root, checkout.at(root), objects))
         files = [file for file in work.files() if wanted(file.path)]
         paths = {*filter(wanted, _committed_paths(work.tree, base, branch.commit)), *(file.path for file in files)}
 

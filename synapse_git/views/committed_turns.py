@@ -9,7 +9,7 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import FileVersions, VersionRef
 from synapse_git.changes.turns.review import TurnSummary
-from synapse_git.changes.uncommitted.checkout_work import Blob, Work
+from synapse_git.changes.uncommitted.checkout_work import Blob, CheckoutChanges
 from synapse_git.history.lines import line_matching
 from synapse_git.history.storage.subagent_runs import TurnTimes
 from synapse_git.repo import refs
@@ -19,7 +19,7 @@ from synapse_git.repo.git_objects import TreeEntry
 class CommittedTurns:
     """A comparison of turns with the HEAD of one checkout. It is only for display, and no undo depends on it."""
 
-    def __init__(self, work: Work) -> None:
+    def __init__(self, work: CheckoutChanges) -> None:
         self._work = work
         self._head = refs.head(work.tree.git_dir)
         self._versions = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)

@@ -9,13 +9,13 @@ from contextlib import closing
 from synapse_git.agents import agent_tasks
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.turns import review, undone
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.history.storage import turns
 from synapse_git.history.storage.turns import Turn
 from synapse_git.views.committed_turns import CommittedTurns
 
 
-def still_open(work: Work, agent: str, requests: Sequence[str]) -> list[str]:
+def still_open(work: CheckoutChanges, agent: str, requests: Sequence[str]) -> list[str]:
     """Return the ``requests`` (oldest first), except those whose turn was undone, committed or discarded."""
     recorded = turns.of(work.store, agent)
     by_prompt = {turn.prompt: turn for turn in recorded}
@@ -42,7 +42,7 @@ def _with_replies(first: Turn, recorded: Sequence[Turn]) -> list[Turn]:
     return chain
 
 
-def _is_closed(work: Work, chosen: Sequence[Turn]) -> bool:
+def _is_closed(work: CheckoutChanges, chosen: Sequence[Turn]) -> bool:
     """Return true if these turns changed something, and all of it is committed or discarded.
 
     Return false if that cannot be determined.

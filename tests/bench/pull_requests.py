@@ -116,7 +116,7 @@ class Project(Clone):
             seen = request.before
         self.fetch(seen if self.contains(seen, fork) else fork)
         self.sh(f"git update-ref refs/remotes/origin/work {request.own.id} && git branch -q --track work origin/work")
-        work, now = tracking.Work(branches={"refs/heads/work": ""}), self.branches()
+        work, now = tracking.ClaimTracking(branches={"refs/heads/work": ""}), self.branches()
         found = tracking.survey(work, now, paths.intersection)
         report = reporting.write(work, now, found.by_ref, paths.intersection).shortened()
         self.sh("git branch -qD work && git branch -qrD origin/work")

@@ -12,7 +12,7 @@ from synapse_git.agents.consent import Degree
 from synapse_git.agents.known_actors import KnownActors
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.uncommitted import approved_work
-from synapse_git.changes.uncommitted.checkout_work import Work, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, written_by
 from synapse_git.changes.uncommitted.relations import Viewpoint
 from synapse_git.changes.undo.request import UndoRequest, UndoResult
 from synapse_git.isolation.split import moving
@@ -47,7 +47,7 @@ class Splitting(NamedTuple):
         return outcome
 
 
-def _check_writer(here: Checkout, work: Work, request: UndoRequest, view: Viewpoint) -> None:
+def _check_writer(here: Checkout, work: CheckoutChanges, request: UndoRequest, view: Viewpoint) -> None:
     """Raise `Rejected` if an agent asks to move changes that it has no right to, without the user's approval."""
     # `actor` is the agent that asks, or '' if the user asks.
     if not request.actor or view.may_act_for(request.writer, here.outer.root):
@@ -74,7 +74,7 @@ def _split_in(histories: Histories, here: Checkout, there: Checkout, request: Un
         origin.sync(thorough=True)
         # Also record the files whose `stat` data has changed without a file event.
         origin.check_stamps()
-        _check_writer(here, Work.of(origin.recorder), request, viewpoint)
+        _check_writer(here, CheckoutChanges.of(origin.recorder), request, viewpoint)
         try:
             return moving.move(
                 origin.recorder, target.recorder, request, viewpoint, lambda reading: history.cause_of(origin, reading)

@@ -10,7 +10,7 @@ from functools import partial
 from typing import NamedTuple
 
 from synapse_git.base.errors import CheckoutError
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.undo import undoing as undo
 from synapse_git.changes.undo.held_lines import Targets
 from synapse_git.changes.undo.request import UndoRequest, UndoResult
@@ -42,15 +42,15 @@ class Undoing(NamedTuple):
     after: Callable[[Checkout, UndoRequest, UndoResult, float], None]
     check_claims: Callable[[str, Checkout, Sequence[str]], None]
     check_removal: Callable[[str, Checkout, str, Sequence[str]], None]
-    check_undo: Callable[[Checkout, UndoRequest, Work, Targets], None]
-    check_redo: Callable[[Checkout, UndoRequest, Work, Targets], None]
+    check_undo: Callable[[Checkout, UndoRequest, CheckoutChanges, Targets], None]
+    check_redo: Callable[[Checkout, UndoRequest, CheckoutChanges, Targets], None]
     after_redo: Callable[[Checkout, Sequence[RecordedChange]], None]
 
     def undo(
         self,
         root: str,
         request: UndoRequest,
-        check: Callable[[Work], None] | None = None,
+        check: Callable[[CheckoutChanges], None] | None = None,
         accepts: Callable[[UndoResult], bool] | None = None,
     ) -> UndoResult:
         """Check and carry out an undo, and log it. This blocks, so keep it off the event loop.
@@ -74,7 +74,7 @@ class Undoing(NamedTuple):
             )
             with self._recording(here, "undo") as (recorder, cause_of):
                 if check:
-                    check(Work.of(recorder))
+                    check(CheckoutChanges.of(recorder))
                 outcome = undo.undo(
                     recorder,
                     request,

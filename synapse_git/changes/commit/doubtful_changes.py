@@ -8,14 +8,14 @@ agent's changes need it. An example is an inline snapshot that a test run has wr
 from synapse_git.changes.commit import index_parts, planning, prerequisites
 from synapse_git.changes.commit.planning import CommitSpec, Plan
 from synapse_git.changes.turns.chosen_turns import TurnWork
-from synapse_git.changes.uncommitted.checkout_work import TakenDoubt, Work, matches, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, TakenDoubt, matches, written_by
 from synapse_git.history.lines.writers import BY_AGENTS_HOOK, YOU
 
 
-def plan(work: Work, request: CommitSpec) -> Plan:
+def plan(work: CheckoutChanges, request: CommitSpec) -> Plan:
     """Plan a commit like `planning.plan`, and add doubtful changes and changes that exist only in the index.
 
-    The doubtful changes that were added are recorded in `Work.taken_doubts`. Raises: CheckoutError.
+    The doubtful changes that were added are recorded in `CheckoutChanges.taken_doubts`. Raises: CheckoutError.
     """
     planned = _with_doubts(work, request)
     # A `TurnWork` commits only the changes for certain prompts ("turns"). Index-only changes belong to no turn.
@@ -26,7 +26,7 @@ def plan(work: Work, request: CommitSpec) -> Plan:
     )
 
 
-def _with_doubts(work: Work, request: CommitSpec) -> Plan:
+def _with_doubts(work: CheckoutChanges, request: CommitSpec) -> Plan:
     work.taken_doubts.clear()
     if not request.without_corrections:
         _take_changes_of_hooks(work, request)
@@ -54,7 +54,7 @@ def _with_doubts(work: Work, request: CommitSpec) -> Plan:
     return planned
 
 
-def _take_changes_of_hooks(work: Work, request: CommitSpec) -> None:
+def _take_changes_of_hooks(work: CheckoutChanges, request: CommitSpec) -> None:
     """Give an agent the doubtful changes of each requested file, if all of them were made while its hooks ran."""
     for file in work.files():
         doubtful = [writer for writer in file.owners if writer.is_doubtful]

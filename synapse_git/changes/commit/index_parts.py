@@ -10,14 +10,16 @@ from contextlib import suppress
 
 from synapse_git.changes.commit.committing import Part
 from synapse_git.changes.uncommitted import index_only
-from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work, matches
+from synapse_git.changes.uncommitted.checkout_work import Blob, CheckoutChanges, FileWork, matches
 from synapse_git.changes.uncommitted.index_only import IndexChange
 from synapse_git.history.lines.writers import Chosen, Writer
 from synapse_git.history.storage.file_owners import Ownership
 from synapse_git.history.storage.records import Copy, FileState, Stamp
 
 
-def added_to(parts: Sequence[Part], work: Work, chosen: Chosen, pathspecs: Collection[str] = ()) -> list[Part]:
+def added_to(
+    parts: Sequence[Part], work: CheckoutChanges, chosen: Chosen, pathspecs: Collection[str] = ()
+) -> list[Part]:
     """Return ``parts`` plus the index-only changes of the ``chosen`` agents. Raises: CheckoutError.
 
     If a file is being removed from Git, that removal replaces any edit of the file.
@@ -35,7 +37,7 @@ def added_to(parts: Sequence[Part], work: Work, chosen: Chosen, pathspecs: Colle
     return list(by_path.values())
 
 
-def _part(work: Work, path: str, change: IndexChange, writer: Writer) -> Part:
+def _part(work: CheckoutChanges, path: str, change: IndexChange, writer: Writer) -> Part:
     """Return a `Part` for an index-only change, as a change to the whole file.
 
     As with other parts, the commit takes the file's current content.

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from synapse_git.agents import agent_names, agent_tasks
 from synapse_git.changes.commit.committing import Part
-from synapse_git.changes.uncommitted.checkout_work import Work, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, written_by
 from synapse_git.client.commit_requests import CommitRequest, RequestedCommit
 from synapse_git.history.lines import extensions, line_matching
 from synapse_git.history.storage.store import FileSet
@@ -20,7 +20,7 @@ _TRAILER = re.compile(r"[\w-]+: \S.*")
 _MAX_ENTRIES = 200
 
 
-def sources(work: Work, agent: str) -> frozenset[str]:
+def sources(work: CheckoutChanges, agent: str) -> frozenset[str]:
     """Return the names of the writers from whom ``agent`` has received uncommitted changes.
 
     A handoff or the command `adopt` gives an agent lines without writing to any file.
@@ -40,7 +40,7 @@ def sources(work: Work, agent: str) -> frozenset[str]:
     return frozenset(source_names)
 
 
-def has_new_lines(work: Work, request: CommitRequest) -> bool:
+def has_new_lines(work: CheckoutChanges, request: CommitRequest) -> bool:
     """Return true if the agent has written or received changes since its request, which its message may not cover."""
     is_own = written_by(request.agent)
     # `request.terms` holds what the agent asked for, and `at` is the time of the request.
@@ -54,7 +54,9 @@ def has_new_lines(work: Work, request: CommitRequest) -> bool:
     return not sources(work, request.agent) <= request.terms.sources
 
 
-def in_writing_order(env: Mapping[str, str], work: Work, requests: Sequence[CommitRequest]) -> list[CommitRequest]:
+def in_writing_order(
+    env: Mapping[str, str], work: CheckoutChanges, requests: Sequence[CommitRequest]
+) -> list[CommitRequest]:
     """Sort ``requests`` by when each agent began to write the files that several of the agents have changed.
 
     Use the agent's first such write in its current task. Without one, use its last such write, or else the time of its

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from synapse_git.changes.commit import doubtful_changes
 from synapse_git.changes.commit.planning import CommitSpec, Plan
-from synapse_git.changes.uncommitted.checkout_work import Work, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, written_by
 from synapse_git.history.lines.writers import NOBODY, PERSON, Writers, sessions_of
 
 # Try every subset of up to this many agents. With more, try only each agent alone and all of them together.
@@ -37,7 +37,7 @@ class Trials:
     ``known`` is the plan of ``request``, if the caller already has it. Methods may raise `CheckoutError`.
     """
 
-    def __init__(self, work: Work, request: CommitSpec, known: Plan | None = None) -> None:
+    def __init__(self, work: CheckoutChanges, request: CommitSpec, known: Plan | None = None) -> None:
         self._work = work
         self._request = request
         self._plans: dict[frozenset[str], Plan] = {frozenset(request.writers): known} if known else {}
@@ -94,10 +94,10 @@ class Trials:
             return NOBODY
         return NOBODY.union(*(line.corrects for cut in plan.cuts for line in cut.lines))
 
-    def _as_seen_by(self, writers: Sequence[str]) -> Work:
-        """Return a copy of the `Work` for a trial commit by ``writers``.
+    def _as_seen_by(self, writers: Sequence[str]) -> CheckoutChanges:
+        """Return a copy of the `CheckoutChanges` for a trial commit by ``writers``.
 
-        An agent's commit includes the user's corrections of that agent's lines. Planning records those in the `Work`,
+        An agent's commit includes the user's corrections of that agent's lines. Planning records those in the `CheckoutChanges`,
         and a trial must not change the original.
         """
         work = copy.copy(self._work)

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from synapse_git.agents.agent_names import session_of
 from synapse_git.agents.known_actors import KnownActors
-from synapse_git.changes.uncommitted.checkout_work import Work, is_called
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, is_called
 from synapse_git.history.storage import makers, turns
 from synapse_git.history.storage.makers import Maker
 from synapse_git.repo import commit_lists, git
@@ -14,7 +14,7 @@ _MAX_COMMITS = 200
 _PERSON = Maker("", "")
 
 
-def has_recent(work: Work, head: str, agent: str, actors: KnownActors) -> bool:
+def has_recent(work: CheckoutChanges, head: str, agent: str, actors: KnownActors) -> bool:
     """Return true if ``head`` contains a commit by ``agent`` that is unpushed, or was made for its current prompt.
 
     An empty ``agent`` means the user. Raises: CheckoutError.
@@ -38,7 +38,7 @@ def has_recent(work: Work, head: str, agent: str, actors: KnownActors) -> bool:
     return has_remote and any(map(is_own, _makers(work, head, "--not", "--remotes")))
 
 
-def _makers(work: Work, *revisions: str) -> Iterator[Maker]:
+def _makers(work: CheckoutChanges, *revisions: str) -> Iterator[Maker]:
     """Yield the original maker of each non-merge commit in ``revisions``.
 
     A pull merges or rebases other people's commits. Those must not count as commits of whoever pulled.

@@ -8,10 +8,10 @@ from collections.abc import Callable, Sequence
 
 from synapse_git.changes.commit import planning
 from synapse_git.changes.commit.planning import CommitSpec, Plan, WriterInFile
-from synapse_git.changes.uncommitted.checkout_work import Work, names_of, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, names_of, written_by
 
 
-def find(work: Work, request: CommitSpec, tied: Plan) -> list[WriterInFile]:
+def find(work: CheckoutChanges, request: CommitSpec, tied: Plan) -> list[WriterInFile]:
     """Return the other writers' changes that the commit needs. ``tied`` is the plan of ``request``.
 
     Raises: CheckoutError.

@@ -19,7 +19,7 @@ from synapse_git.changes.turns import file_versions
 from synapse_git.changes.turns.chosen_turns import TurnSpan, TurnWork
 from synapse_git.changes.turns.file_versions import Write
 from synapse_git.changes.uncommitted import pending_renames
-from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work, written_by
+from synapse_git.changes.uncommitted.checkout_work import Blob, CheckoutChanges, FileWork, written_by
 from synapse_git.changes.uncommitted.separation import KeptLines
 from synapse_git.history.lines import extensions, import_owners, line_matching, line_owners
 from synapse_git.history.lines.line_matching import is_significant
@@ -117,8 +117,8 @@ def _renamed_or_extended(work: TurnWork, file: FileWork) -> set[bytes]:
     replayed = file.owned.lines or ()
     texts = {replayed[index].text for index in import_owners.built_on(replayed)}
     # The lines of ``file`` come from replaying the turns, which looks at one file at a time. Only the line owners in
-    # the ordinary `Work` know about all renames.
-    ordinary_work = Work(work.store, work.worktree, work.tree)
+    # the ordinary `CheckoutChanges` know about all renames.
+    ordinary_work = CheckoutChanges(work.store, work.worktree, work.tree)
     if (recorded := ordinary_work.file(file.path)) and (lines := recorded.owned.lines):
         # Splitting off other writers' uncommitted renames adds lines with the texts that the agent first wrote.
         separated = pending_renames.left_out(lines, written_by(work.agent), ordinary_work.other_files)

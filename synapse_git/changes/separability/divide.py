@@ -23,14 +23,14 @@ from synapse_git.changes.separability import (
 from synapse_git.changes.separability.cuts import Cut, Dependency
 from synapse_git.changes.separability.earlier_versions import EarlierVersions
 from synapse_git.changes.uncommitted import separation
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.languages import parsers
 lazy from synapse_git.changes.separability import git_merge, layout
 
 _UNPARSED = "the changes touch, and no parser can check one without the other in this file"
 
 
-def divide(work: Work, cuts: Sequence[Cut]) -> list[Dependency]:
+def divide(work: CheckoutChanges, cuts: Sequence[Cut]) -> list[Dependency]:
     """Return the dependencies that forbid writing the results of ``cuts``, sorted by file and line.
 
     An empty list means that the results may be written. ``cuts`` must have the changed text files, including those that
@@ -51,7 +51,7 @@ def divide(work: Work, cuts: Sequence[Cut]) -> list[Dependency]:
     )
 
 
-def _in_one_file(work: Work, cut: Cut) -> list[Dependency]:
+def _in_one_file(work: CheckoutChanges, cut: Cut) -> list[Dependency]:
     """Return the dependencies between the kept and the left-out changes within one file.
 
     Several checks are waived if the file once had exactly the result's content (``versions.include_result``).

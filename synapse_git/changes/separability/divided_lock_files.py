@@ -19,7 +19,7 @@ from synapse_git.base import package_managers, repo_paths, texts
 from synapse_git.changes.separability import undeclared_packages
 from synapse_git.changes.separability.cuts import Cut, CutVersion, Dependency
 from synapse_git.changes.separability.earlier_versions import EarlierVersions
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.history.lines.line_order import overlap
 from synapse_git.history.lines.line_owners import is_changed
 from synapse_git.history.lines.writers import Writers
@@ -65,7 +65,7 @@ def _lines_only_in(entries: Entries, other: Entries) -> Iterator[str]:
             yield from Counter(lines) - Counter(other.get(name, ()))
 
 
-def to_manifests(work: Work, cuts: Sequence[Cut]) -> Iterator[Dependency]:
+def to_manifests(work: CheckoutChanges, cuts: Sequence[Cut]) -> Iterator[Dependency]:
     """Yield the dependencies between lock files and their manifests.
 
     A package's declaration and another writer's install of that package depend on each other. An install also depends
@@ -115,7 +115,7 @@ def _not_locked(manifest: Cut, lock: Cut, packages: Iterable[str]) -> Iterator[D
             return
 
 
-def _not_declared(work: Work, manifest: Cut, lock: Cut, packages: Iterable[str]) -> Iterator[Dependency]:
+def _not_declared(work: CheckoutChanges, manifest: Cut, lock: Cut, packages: Iterable[str]) -> Iterator[Dependency]:
     """Yield a dependency for the first package whose declaration is left out while a kept install has locked it."""
     installers, left_out_installers = _sides(lock)
     for package in sorted(packages) if installers else ():
@@ -132,7 +132,9 @@ def _not_declared(work: Work, manifest: Cut, lock: Cut, packages: Iterable[str])
             return
 
 
-def _without_setting(work: Work, manifest: Cut, lock: Cut, left_out_packages: set[str]) -> Iterator[Dependency]:
+def _without_setting(
+    work: CheckoutChanges, manifest: Cut, lock: Cut, left_out_packages: set[str]
+) -> Iterator[Dependency]:
     """Yield a dependency for the first left-out setting, such as an override, that a kept install has read."""
     installers, _ = _sides(lock)
     if not installers or manifest.content == manifest.whole.content or not _is_in_workspace(manifest, lock):

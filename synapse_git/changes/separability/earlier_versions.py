@@ -10,7 +10,7 @@ from itertools import islice
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.separability.cuts import Cut
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.writers import Writer, Writers
 from synapse_git.history.storage.records import Entry, EntryKind
@@ -23,7 +23,7 @@ _CONTEXT_LINES = 3
 class EarlierVersions:
     """The versions that the file of ``cut`` has had since it last matched HEAD. They are read one at a time."""
 
-    def __init__(self, work: Work, cut: Cut) -> None:
+    def __init__(self, work: CheckoutChanges, cut: Cut) -> None:
         self._work = work
         self._cut = cut
 

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from synapse_git.changes.separability.cuts import Cut, CutVersion, Dependency
 from synapse_git.changes.separability.earlier_versions import EarlierVersions
 from synapse_git.changes.uncommitted import separation
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_order import overlap
 from synapse_git.history.lines.line_owners import Line, head_texts
@@ -17,7 +17,7 @@ from synapse_git.history.lines.writers import NOBODY
 lazy from synapse_git.history.lines import extractions
 
 
-def find_dependencies(work: Work, cuts: Sequence[Cut]) -> Iterator[Dependency]:
+def find_dependencies(work: CheckoutChanges, cuts: Sequence[Cut]) -> Iterator[Dependency]:
     """Yield the dependencies caused by extractions that the history could not record as a move."""
     for cut in cuts:
         # Skip a file unless it has both kept and left-out changes. Also skip it if the result is a version that the
@@ -31,7 +31,7 @@ def find_dependencies(work: Work, cuts: Sequence[Cut]) -> Iterator[Dependency]:
                 yield from _replaced_by_call(cut, block, cuts)
 
 
-def _emptied(work: Work, cut: Cut, block: range) -> Iterator[Dependency]:
+def _emptied(work: CheckoutChanges, cut: Cut, block: range) -> Iterator[Dependency]:
     """Yield a dependency for each new function whose whole body consists of another writer's left-out lines.
 
     A function that was once written with an empty body may be committed that way.

@@ -8,7 +8,7 @@ from functools import lru_cache
 
 from synapse_git.base import package_managers
 from synapse_git.changes.separability.cuts import Dependency, Paths
-from synapse_git.changes.uncommitted.checkout_work import FileWork, Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, FileWork
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import NOBODY, Writers
 from synapse_git.history.recording.checkout.reading import has_content
@@ -47,7 +47,7 @@ def _groups(path: str) -> frozenset[str]:
     return frozenset(groups - {""})
 
 
-def lines_of(work: Work, file: FileWork) -> Sequence[Line] | None:
+def lines_of(work: CheckoutChanges, file: FileWork) -> Sequence[Line] | None:
     """Return the file's lines with their writers, or None if the file cannot be divided by line.
 
     For a deleted file, return HEAD's lines, all marked as removed.

@@ -13,7 +13,7 @@ from functools import cached_property
 from synapse_git.base import package_managers, repo_paths
 from synapse_git.changes.separability import names
 from synapse_git.changes.separability.cuts import Cut, Dependency
-from synapse_git.changes.uncommitted.checkout_work import FileWork, Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, FileWork
 from synapse_git.languages import file_kinds, parsers
 from synapse_git.repo import git
 
@@ -31,7 +31,7 @@ _REVISION = re.compile(rb"""^(?:revision(?: *: *\w+)? *=| +"id":) *["']([^"']+)"
 _HAS_PARENT = re.compile(rb'^down_revision\b|^ +"prevId":', re.MULTILINE)
 
 
-def find_dependencies(work: Work, cuts: Sequence[Cut], missing: Sequence[FileWork]) -> Iterator[Dependency]:
+def find_dependencies(work: CheckoutChanges, cuts: Sequence[Cut], missing: Sequence[FileWork]) -> Iterator[Dependency]:
     """Yield a dependency for the added lines that need one of the new files in ``missing``, which the result lacks.
 
     Raises: CheckoutError.
@@ -66,7 +66,7 @@ def possible_users(files: Iterable[FileWork], missing: Sequence[FileWork]) -> It
 class _MissingFiles:
     """The new files that the result lacks, and a search for references to them."""
 
-    def __init__(self, work: Work, missing: Sequence[FileWork]) -> None:
+    def __init__(self, work: CheckoutChanges, missing: Sequence[FileWork]) -> None:
         self._work = work
         self._missing = missing
         self._by_name = defaultdict[str, list[FileWork]](list)

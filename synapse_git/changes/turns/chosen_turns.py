@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from synapse_git.changes.turns import file_versions
 from synapse_git.changes.turns.file_versions import FileStep, FileVersions, VersionRef, Write
-from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work, written_by
+from synapse_git.changes.uncommitted.checkout_work import Blob, CheckoutChanges, FileWork, written_by
 from synapse_git.history.lines import line_matching, line_owners, new_head
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import PERSON, Writer, Writers
@@ -55,7 +55,7 @@ class TurnSpan(NamedTuple):
     later: Sequence[Write]
 
 
-class TurnWork(Work):
+class TurnWork(CheckoutChanges):
     """A view of a checkout's uncommitted changes in which only the turns in ``numbers`` count as ``agent``'s.
 
     Each other turn of the agent appears as a separate writer, called ``turn N``.
@@ -63,7 +63,7 @@ class TurnWork(Work):
     Raises: UsageError, if one of ``numbers`` is not a recorded turn.
     """
 
-    def __init__(self, work: Work, agent: str, numbers: Collection[int]) -> None:
+    def __init__(self, work: CheckoutChanges, agent: str, numbers: Collection[int]) -> None:
         super().__init__(work.store, work.worktree, work.tree)
         for number in numbers:
             review.find(work.store, agent, number)
@@ -157,7 +157,7 @@ class TurnWork(Work):
         return False
 
     def _with_chosen_writers(self, path: str, state: FileState) -> FileState:
-        """Override `Work`'s method: return ``state`` with the agent's changes attributed to its turns."""
+        """Override `CheckoutChanges`'s method: return ``state`` with the agent's changes attributed to its turns."""
         key = (path, state.base, state.copy.blob)
         if key not in self._known:
             file = self._ordinary_work.file(path) if any(map(written_by(self.agent), state.ownership.owners)) else None

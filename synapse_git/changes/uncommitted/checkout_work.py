@@ -1,6 +1,6 @@
 """Read the uncommitted changes in one checkout from the edit history, and separate them by who wrote them.
 
-Say Ana and Ben have both edited a.py, and Ana wants to commit only her lines. `Work` lists the changed files. Each is a
+Say Ana and Ben have both edited a.py, and Ana wants to commit only her lines. `CheckoutChanges` lists the changed files. Each is a
 `FileWork`, which can build the version with only Ana's changes. Nothing here writes to the checkout or the history.
 
 Terms:
@@ -180,7 +180,7 @@ class FileWork:
         _deleted: returns the checkout's deleted text files.
         _filtered: returns the paths that have a clean filter.
         _removed: returns the lines of HEAD that were removed from each changed file, by path.
-        _other_files: returns all changed files, like `Work.other_files`.
+        _other_files: returns all changed files, like `CheckoutChanges.other_files`.
     """
 
     path: str
@@ -409,7 +409,7 @@ class FileWork:
         return NOBODY.union(*(owners or others for owners in changes if not any(map(chosen, owners))))
 
 
-class Work:
+class CheckoutChanges:
     """The uncommitted changes of one checkout, without ignored and hidden files.
 
     Several methods adjust who counts as the owner of some lines. Those adjustments only affect this object, and are
@@ -429,7 +429,7 @@ class Work:
         self._viewpoint: Viewpoint | None = None
 
     @classmethod
-    def of(cls, recorder: Recorder) -> Work:
+    def of(cls, recorder: Recorder) -> CheckoutChanges:
         """Return the uncommitted changes in the recorder's checkout."""
         return cls(recorder.store, recorder.id, recorder.tree)
 

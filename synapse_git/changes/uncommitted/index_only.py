@@ -12,7 +12,7 @@ from typing import NamedTuple
 import msgspec
 
 from synapse_git.base import repo_paths
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.repo import uncommitted
 from synapse_git.repo.git_objects import GITLINK
 
@@ -60,7 +60,7 @@ class _Record(msgspec.Struct):
     changes: dict[bytes, IndexChange] = {}
 
 
-def begin_call(work: Work, agent: str, call_id: str) -> None:
+def begin_call(work: CheckoutChanges, agent: str, call_id: str) -> None:
     """Count new index-only changes as the agent's from now on.
 
     This cannot wait for the end of the call, because the same command line may stage a change and commit it.
@@ -70,12 +70,12 @@ def begin_call(work: Work, agent: str, call_id: str) -> None:
     _update(work, agent, call_id, is_open=True)
 
 
-def end_call(work: Work, agent: str, call_id: str) -> None:
+def end_call(work: CheckoutChanges, agent: str, call_id: str) -> None:
     """Record the index-only changes that the call has staged. Raises: CheckoutError."""
     _update(work, agent, call_id, is_open=False)
 
 
-def by_agents(work: Work) -> dict[str, tuple[str, IndexChange]]:
+def by_agents(work: CheckoutChanges) -> dict[str, tuple[str, IndexChange]]:
     """Return each index-only change that an agent has staged, with that agent, by path. Raises: CheckoutError."""
     record = _read(work)
     if not record.agents and not record.calls:
@@ -85,7 +85,7 @@ def by_agents(work: Work) -> dict[str, tuple[str, IndexChange]]:
     return {repo_paths.from_bytes(path): (agent, changes[path]) for path, agent in agents.items()}
 
 
-def _update(work: Work, agent: str, call_id: str, *, is_open: bool) -> None:
+def _update(work: CheckoutChanges, agent: str, call_id: str, *, is_open: bool) -> None:
     changes = _list_changes(work)
     with work.store.transaction():
         record = _read(work)
@@ -110,7 +110,7 @@ def _agents_of(changes: dict[bytes, IndexChange], record: _Record) -> dict[bytes
     return agents
 
 
-def _list_changes(work: Work) -> dict[bytes, IndexChange]:
+def _list_changes(work: CheckoutChanges) -> dict[bytes, IndexChange]:
     """Return the staged changes that the edit history cannot see, by path.
 
     There are three kinds: a file that was removed from the index but still exists, an added file that is ignored, and a
@@ -132,7 +132,7 @@ def _list_changes(work: Work) -> dict[bytes, IndexChange]:
     return changes | {repo_paths.to_bytes(path): added[path] for path in tree.ignored(added)}
 
 
-def _read(work: Work) -> _Record:
+def _read(work: CheckoutChanges) -> _Record:
     stored = work.store.fact(_FACT, str(work.worktree))
     record = msgspec.msgpack.decode(stored, type=_Record) if stored else _Record()
     record.calls = [call for call in record.calls if call.began > time.time() - _LONGEST_CALL_S]

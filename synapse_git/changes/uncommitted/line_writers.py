@@ -10,7 +10,7 @@ from typing import NamedTuple
 from synapse_git.base import content_kinds, files, repo_paths, texts
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import UsageError
-from synapse_git.changes.uncommitted.checkout_work import FileWork, Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, FileWork
 from synapse_git.history.lines import line_matching, writers
 from synapse_git.history.lines.writers import Writers
 from synapse_git.history.storage import makers
@@ -61,7 +61,7 @@ def content_of(full: str, first: int, last: int) -> str:
     return lines[first - 1]
 
 
-def of(work: Work, path: str, first: int, last: int) -> LineWriter:
+def of(work: CheckoutChanges, path: str, first: int, last: int) -> LineWriter:
     """Return who wrote the lines ``first`` to ``last``, counted from 1 in the present file.
 
     A range often includes older lines around a change. So if agents have uncommitted lines in the range, those agents

@@ -17,7 +17,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.plumbing.pack import Pack
 from synapse_git.changes.plumbing.scratch import scratch_directory
-from synapse_git.changes.uncommitted.checkout_work import Blob, Counts, FileWork, Work, written_by
+from synapse_git.changes.uncommitted.checkout_work import Blob, CheckoutChanges, Counts, FileWork, written_by
 from synapse_git.history.lines.writers import Chosen
 from synapse_git.history.recording.checkout.working_tree import WorkingTree
 from synapse_git.repo import checkout, git, refs
@@ -56,7 +56,7 @@ class FileStat(NamedTuple):
 
 
 def patch(
-    work: Work,
+    work: CheckoutChanges,
     files: Iterable[FileWork],
     chosen: Chosen,
     options: Sequence[str] = TO_APPLY,
@@ -89,7 +89,7 @@ def patch(
         return scratch.diff([(old, new)], options)
 
 
-def counts(work: Work, files: Iterable[FileWork], chosen: Chosen, *, after: Sequence[str] = ()) -> Counts:
+def counts(work: CheckoutChanges, files: Iterable[FileWork], chosen: Chosen, *, after: Sequence[str] = ()) -> Counts:
     """Count the files and lines in the result of `patch`. Raises: CheckoutError."""
     # If the chosen writers have only deleted others' uncommitted lines in a file, the patch does not contain that file.
     own = [file for file in files if any(map(chosen, file.owners)) and not file.has_only_retractions(chosen)]
@@ -114,7 +114,7 @@ def _by_any(names: Sequence[str]) -> Chosen:
     return lambda writer: any(written_by(name)(writer) for name in names)
 
 
-def _is_created_by(work: Work, file: FileWork, chosen: Chosen) -> bool:
+def _is_created_by(work: CheckoutChanges, file: FileWork, chosen: Chosen) -> bool:
     """Return true if a chosen writer created this new text file, and the chosen writers still have lines in it."""
     if not any(map(chosen, file.owners)) or file.original or file.divisible_lines is None:
         return False
@@ -127,7 +127,7 @@ def _is_created_by(work: Work, file: FileWork, chosen: Chosen) -> bool:
 
 
 def onto(
-    work: Work,
+    work: CheckoutChanges,
     old: Mapping[str, TreeEntry],
     committed: Mapping[str, TreeEntry],
     files: Sequence[FileWork],

@@ -5,14 +5,14 @@ Functions may raise `CheckoutError`.
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.uncommitted import worktree_files
-from synapse_git.changes.uncommitted.checkout_work import FileWork, Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, FileWork
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording.checkout.reading import has_content
 from synapse_git.repo.git_objects import GITLINK, TreeEntry
 
 
-def writers_of(work: Work, path: str, staged: TreeEntry) -> set[Writer]:
+def writers_of(work: CheckoutChanges, path: str, staged: TreeEntry) -> set[Writer]:
     """Return the writers whose recorded changes ever left the file with the content that is staged."""
     if (blob := worktree_files.checked_out(work.tree, {path: staged}).get(path)) is None:
         return set()
@@ -20,7 +20,7 @@ def writers_of(work: Work, path: str, staged: TreeEntry) -> set[Writer]:
     return {entry.writer for entry in entries if has_content(TreeEntry(0, entry.after.blob), blob.content)}
 
 
-def has_more(work: Work, file: FileWork, staged: TreeEntry, kept: bytes) -> bool:
+def has_more(work: CheckoutChanges, file: FileWork, staged: TreeEntry, kept: bytes) -> bool:
     """Return true if the staged version has lines that are not in HEAD, in the present file, or in ``kept``."""
     if staged.mode == GITLINK:
         return False

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from synapse_git.agents.known_actors import KnownActors
 from synapse_git.changes.uncommitted import patches
-from synapse_git.changes.uncommitted.checkout_work import FileWork, Origin, Work, names_of, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, FileWork, Origin, names_of, written_by
 from synapse_git.changes.uncommitted.relations import Viewpoint
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import Chosen
@@ -111,7 +111,7 @@ def patch(store: Store, root: str, writer: str, options: Sequence[str] = patches
 
 
 @contextmanager
-def opened(store: Store, root: str) -> Iterator[Work | None]:
+def opened(store: Store, root: str) -> Iterator[CheckoutChanges | None]:
     """Open the checkout's uncommitted changes from the user's viewpoint. Yield None if it was never recorded."""
     known = store.worktree_at(root)
     git_dir = checkout.at(root)
@@ -119,6 +119,6 @@ def opened(store: Store, root: str) -> Iterator[Work | None]:
         yield None
         return
     with closing(GitObjects(checkout.shared(git_dir))) as objects:
-        work = Work(store, known.id, WorkingTree(root, git_dir, objects))
+        work = CheckoutChanges(store, known.id, WorkingTree(root, git_dir, objects))
         work.set_viewpoint(Viewpoint(KnownActors(os.environ)))
         yield work

@@ -10,7 +10,7 @@ Lines are compared by `fingerprint`, which ignores layout.
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 
-from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work
+from synapse_git.changes.uncommitted.checkout_work import Blob, CheckoutChanges, FileWork
 from synapse_git.history.lines import import_owners, line_matching, line_owners
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_owners import Line
@@ -19,7 +19,7 @@ from synapse_git.history.lines.writers import Writer
 Targets = Mapping[str, Blob | None]
 """The version that each file would get, by path. None stands for HEAD's version."""
 
-CheckTargets = Callable[[Work, Targets], None]
+CheckTargets = Callable[[CheckoutChanges, Targets], None]
 """A callback that gets the planned writes, and can stop them by raising an exception."""
 
 

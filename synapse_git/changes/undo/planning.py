@@ -20,7 +20,7 @@ from itertools import islice
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.file_versions import FileVersions
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.undo.check import plans
 from synapse_git.changes.undo.check.plans import Plan
 from synapse_git.changes.undo.choose import size_limit
@@ -40,7 +40,7 @@ _MAX_SEARCHED_TURNS = 20
 _HALF_A_RENAME = "it was renamed, and would not get its old name back. Undo both names, if need be with --committed"
 
 
-def plan(work: Work, request: UndoRequest) -> Plan:
+def plan(work: CheckoutChanges, request: UndoRequest) -> Plan:
     """Work out what an undo would write. No file is changed. Raises: CheckoutError, UsageError."""
     choice = choose(work, request)
     if too_large := size_limit.obstacles(work, choice):
@@ -50,7 +50,7 @@ def plan(work: Work, request: UndoRequest) -> Plan:
     return plans.check(work, choice, _draft(work, choice))
 
 
-def _draft(work: Work, choice: Choice) -> Draft:
+def _draft(work: CheckoutChanges, choice: Choice) -> Draft:
     """Decide what each file becomes, and list the changes that stay. The result is not checked yet."""
     draft = _follow_and_decide(work, choice)
     if choice.turns:
@@ -61,7 +61,7 @@ def _draft(work: Work, choice: Choice) -> Draft:
     return replace(draft, left=[*choice.left, *draft.left])
 
 
-def _without_half_renames(work: Work, choice: Choice, draft: Draft) -> Draft:
+def _without_half_renames(work: CheckoutChanges, choice: Choice, draft: Draft) -> Draft:
     """Keep each file that the turns have renamed, if the draft deletes it and does not restore its old name.
 
     Say a turn edits a.py, commits it, and runs `mv a.py b.py`. Without ``--committed``, the undo does not follow the
@@ -78,7 +78,7 @@ def _without_half_renames(work: Work, choice: Choice, draft: Draft) -> Draft:
     return replace(draft.without(half.path for half in halves), obstacles=[*draft.obstacles, *halves])
 
 
-def _follow_and_decide(work: Work, choice: Choice) -> Draft:
+def _follow_and_decide(work: CheckoutChanges, choice: Choice) -> Draft:
     versions = FileVersions(work.store, work.tree)
     if choice.turns:
         parts = turn_parts.find(work, versions, choice, choice.turns)
@@ -88,7 +88,7 @@ def _follow_and_decide(work: Work, choice: Choice) -> Draft:
     return placing.draft(work, versions, decisions)
 
 
-def _plan_single_changes(work: Work, first_choice: Choice) -> Plan:
+def _plan_single_changes(work: CheckoutChanges, first_choice: Choice) -> Plan:
     """Plan an undo that lists its changes, or that is limited to some lines or to some of the listed changes.
 
     The changes on offer are those of the whole undo. So the whole undo is drafted first, and then narrowed.
@@ -105,13 +105,13 @@ def _plan_single_changes(work: Work, first_choice: Choice) -> Plan:
     return plans.check(work, choice, narrowing.narrowed(offers, choice.request, draft, other_ends))
 
 
-def _offers(work: Work, choice: Choice) -> tuple[Draft, list[file_offers.FileOffers]]:
+def _offers(work: CheckoutChanges, choice: Choice) -> tuple[Draft, list[file_offers.FileOffers]]:
     """Return the draft of the whole undo, and for each file the changes that can be chosen one by one."""
     draft = file_offers.with_renames_linked(work, _draft(work, choice))
     return draft, list(file_offers.of(work, draft, choice.strip, choice.writers))
 
 
-def _left_of_turns(work: Work, choice: Choice, draft: Draft) -> Sequence[KeptChange]:
+def _left_of_turns(work: CheckoutChanges, choice: Choice, draft: Draft) -> Sequence[KeptChange]:
     """Return the changes of the chosen turns that stay, for the report.
 
     If the turn added `retry()` and committed it, a plain undo writes nothing. The report then says that the change is
@@ -136,7 +136,7 @@ def _left_of_turns(work: Work, choice: Choice, draft: Draft) -> Sequence[KeptCha
     ]
 
 
-def _is_new_in_head(work: Work, path: str, trail: Trail | None) -> bool:
+def _is_new_in_head(work: CheckoutChanges, path: str, trail: Trail | None) -> bool:
     """Return true if HEAD has had another version of ``path`` since the turns first wrote the file in this checkout."""
     # A trail has the path's recorded changes: `own` are those to undo, and `others` are all others since. `at_head` is
     # the version that HEAD had at the time of a change.
@@ -146,7 +146,7 @@ def _is_new_in_head(work: Work, path: str, trail: Trail | None) -> bool:
     return (trail.own[0].at_head if trail else "") != (in_head.key if in_head else "")
 
 
-def earlier_turn(work: Work, request: UndoRequest, turns: ChosenTurns) -> int:
+def earlier_turn(work: CheckoutChanges, request: UndoRequest, turns: ChosenTurns) -> int:
     """Return the number of the last turn before ``turns`` that has something to undo, or 0. Raises: CheckoutError."""
     with_changes = turn_review.earlier_with_changes(work.store, request.writer, turns.turns[0])
     for turn in islice(with_changes, _MAX_SEARCHED_TURNS):

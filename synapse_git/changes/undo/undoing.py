@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.separability import unchecked
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.undo import planning
 from synapse_git.changes.undo.check import others_lines
 from synapse_git.changes.undo.check.plans import Plan
@@ -59,7 +59,7 @@ def undo(
 
     Raises: CheckoutError, UsageError.
     """
-    work = Work.of(recorder)
+    work = CheckoutChanges.of(recorder)
     # If a.py changed while commands of both Ana and Ben ran, and Ana's undo names a.py, that change counts as hers. A
     # change that may be the user's stays uncertain.
     work.take_uncertain([request.writer], request.pathspecs, with_doubtful=False)
@@ -109,7 +109,7 @@ def undo(
     return outcome._replace(done=done, left=left, unstaged=written.unstaged, id=written.id if done else "")
 
 
-def _outcome_so_far(work: Work, request: UndoRequest, plan: Plan) -> UndoResult:
+def _outcome_so_far(work: CheckoutChanges, request: UndoRequest, plan: Plan) -> UndoResult:
     """Return the part of the result that is known as soon as the undo is planned."""
     outcome = UndoResult([], [], plan.ignored, turns=plan.choice.turn_numbers, changes=plan.changes)
     if plan.choice.turns and plan.is_empty:
@@ -117,7 +117,7 @@ def _outcome_so_far(work: Work, request: UndoRequest, plan: Plan) -> UndoResult:
     return outcome
 
 
-def _new_ignored(work: Work, plan: Plan) -> list[str]:
+def _new_ignored(work: CheckoutChanges, plan: Plan) -> list[str]:
     """Return the ignored files that the turns created, unless the plan already restores or reports them."""
     # `plan.changes` is set if the undo only lists its changes, or is limited to some of them.
     if plan.choice.turns is None or plan.changes:

@@ -5,7 +5,7 @@ from contextlib import closing
 
 from synapse_git.base import texts
 from synapse_git.changes.turns import review
-from synapse_git.changes.uncommitted.checkout_work import Work, is_called, matches
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, is_called, matches
 from synapse_git.changes.undo.choose.adopted_entries import AdoptedEntries
 from synapse_git.changes.undo_stack.turn_states import TurnState, TurnStates
 from synapse_git.history.lines.writers import YOU
@@ -29,7 +29,7 @@ _BY_STATE = {
 }
 
 
-def explain(work: Work, turn: Turn, pathspecs: Sequence[str] = (), reader: str = "") -> str:
+def explain(work: CheckoutChanges, turn: Turn, pathspecs: Sequence[str] = (), reader: str = "") -> str:
     """Return a clause that says why undoing the turn would change nothing, such as "it is undone already".
 
     ``reader`` is the agent that will read the text, or '' for the user. Raises: CheckoutError.
@@ -43,7 +43,7 @@ def explain(work: Work, turn: Turn, pathspecs: Sequence[str] = (), reader: str =
     return _BY_STATE.get(state) or _where_it_went(work, turn, pathspecs)
 
 
-def _where_it_went(work: Work, turn: Turn, pathspecs: Sequence[str]) -> str:
+def _where_it_went(work: CheckoutChanges, turn: Turn, pathspecs: Sequence[str]) -> str:
     """Return a clause that says what became of the turn's changes."""
     last_writes = {}
     for stored in review.entries_of(work.store, turn.agent, turn.start, turn.end):
@@ -66,7 +66,7 @@ def _where_it_went(work: Work, turn: Turn, pathspecs: Sequence[str]) -> str:
     return _GONE
 
 
-def _changes_after(work: Work, written: Stored) -> list[Stored]:
+def _changes_after(work: CheckoutChanges, written: Stored) -> list[Stored]:
     later = []
     for stored in work.store.entries_of(work.worktree, written.path):
         if stored.id <= written.id:
@@ -75,7 +75,7 @@ def _changes_after(work: Work, written: Stored) -> list[Stored]:
     return later
 
 
-def _taken_by(work: Work, turn: Turn, change: Stored) -> str:
+def _taken_by(work: CheckoutChanges, turn: Turn, change: Stored) -> str:
     """Return a clause that says how ``change``, the only later change, removed the turn's changes."""
     entry = change.entry
     # The change was an undo, or Git only moved the lines, as in a stash or a pull.

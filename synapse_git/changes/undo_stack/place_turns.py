@@ -22,7 +22,7 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.turns.file_versions import FileVersions
 from synapse_git.changes.turns.review import TurnReview, TurnSummary, entries_of
-from synapse_git.changes.uncommitted.checkout_work import Work, matches
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, matches
 from synapse_git.changes.uncommitted.patches import Sides
 from synapse_git.changes.undo.request import LineRange, UndoRequest
 from synapse_git.history.lines import line_matching
@@ -44,7 +44,9 @@ class _Edit(NamedTuple):
     new: list[bytes]
 
 
-def find(work: Work, some: Sequence[Turn], pathspecs: Sequence[str], ranges: Sequence[LineRange] = ()) -> list[Turn]:
+def find(
+    work: CheckoutChanges, some: Sequence[Turn], pathspecs: Sequence[str], ranges: Sequence[LineRange] = ()
+) -> list[Turn]:
     """Return the turns in ``some`` that changed the given files or lines.
 
     ``some`` is sorted oldest first. ``pathspecs`` must include the files of ``ranges``.
@@ -59,7 +61,7 @@ def find(work: Work, some: Sequence[Turn], pathspecs: Sequence[str], ranges: Seq
     return [turn for turn in some if turn in found]
 
 
-def with_earlier_names(work: Work, pathspecs: Sequence[str]) -> list[str]:
+def with_earlier_names(work: CheckoutChanges, pathspecs: Sequence[str]) -> list[str]:
     """Return the pathspecs, plus the names under which turns wrote the matching files before they were renamed."""
     names = list(pathspecs)
     for own_turns in turns.by_agent(work.store).values():
@@ -69,7 +71,7 @@ def with_earlier_names(work: Work, pathspecs: Sequence[str]) -> list[str]:
     return names
 
 
-def _names_of_moved_files(work: Work, first: Turn) -> list[list[str]]:
+def _names_of_moved_files(work: CheckoutChanges, first: Turn) -> list[list[str]]:
     """Follow the renames of the files that the agent wrote from turn ``first`` on, and that are now missing.
 
     Return one list of names for each file, oldest name first.
@@ -88,13 +90,13 @@ def _names_of_moved_files(work: Work, first: Turn) -> list[list[str]]:
     return [lineage.paths for lineage in follower.starting_at(missing)]
 
 
-def _summaries(work: Work, candidates: Sequence[Turn], pathspecs: Sequence[str]) -> list[TurnSummary]:
+def _summaries(work: CheckoutChanges, candidates: Sequence[Turn], pathspecs: Sequence[str]) -> list[TurnSummary]:
     with closing(TurnReview(work.store, work.tree)) as review:
         summaries = review.summaries(candidates, lambda _, path: matches(path, pathspecs), counted=False)
     return [summary for summary in summaries if summary.parts]
 
 
-def is_edited_by_person(work: Work, writers: Sequence[Turn], lines: LineRange) -> bool:
+def is_edited_by_person(work: CheckoutChanges, writers: Sequence[Turn], lines: LineRange) -> bool:
     """Return true if the user changed one of these lines after one of the turns in ``writers`` wrote it.
 
     A change of layout does not count.
@@ -126,7 +128,7 @@ def is_edited_by_person(work: Work, writers: Sequence[Turn], lines: LineRange) -
 
 
 def _current_lines_and_edits(
-    work: Work, candidates: Sequence[Turn], lines: LineRange
+    work: CheckoutChanges, candidates: Sequence[Turn], lines: LineRange
 ) -> tuple[list[bytes], list[_Edit]]:
     """Return the file's current lines without their layout, and the edits that the turns made to the file."""
     try:
@@ -142,7 +144,7 @@ def _current_lines_and_edits(
     return now, edits
 
 
-def _writers_of_lines(work: Work, candidates: Sequence[Turn], lines: LineRange) -> set[Turn]:
+def _writers_of_lines(work: CheckoutChanges, candidates: Sequence[Turn], lines: LineRange) -> set[Turn]:
     """Return the turns that wrote these lines.
 
     Each line is attributed to one turn: the last turn that wrote its current text, or else the last turn that wrote the

@@ -8,7 +8,7 @@ from collections.abc import Collection, Sequence
 
 from synapse_git.changes.turns import review
 from synapse_git.changes.turns.file_versions import FileVersions
-from synapse_git.changes.uncommitted.checkout_work import Blob, Work
+from synapse_git.changes.uncommitted.checkout_work import Blob, CheckoutChanges
 from synapse_git.changes.undo.model import steps
 from synapse_git.changes.undo_stack.standing_undos import StandingUndo
 from synapse_git.history.recovery import lost_lines
@@ -20,7 +20,7 @@ from synapse_git.history.storage.turns import Turn
 
 
 def needed_before(
-    work: Work, undo: StandingUndo, later: Sequence[StandingUndo], paths: Collection[str]
+    work: CheckoutChanges, undo: StandingUndo, later: Sequence[StandingUndo], paths: Collection[str]
 ) -> list[StandingUndo]:
     """Return the later undos that have to be reversed before ``undo`` can be reversed in ``paths``.
 
@@ -39,7 +39,7 @@ def needed_before(
     return needed
 
 
-def blocking_turns(work: Work, undo: StandingUndo, paths: Collection[str]) -> list[Turn]:
+def blocking_turns(work: CheckoutChanges, undo: StandingUndo, paths: Collection[str]) -> list[Turn]:
     """Return the turns whose changes keep ``undo`` from being reversed in ``paths``, newest first.
 
     Raises: CheckoutError.
@@ -60,7 +60,7 @@ def blocking_turns(work: Work, undo: StandingUndo, paths: Collection[str]) -> li
     return sorted(found, key=lambda turn: turn.start, reverse=True)
 
 
-def _turns_behind(work: Work, change: Stored) -> list[Turn]:
+def _turns_behind(work: CheckoutChanges, change: Stored) -> list[Turn]:
     """Return the turn that made this change. If a redo made it, include the turns that the redo brought back."""
     entry, redone = change.entry, set[tuple[str, int]]()
     # A redo's call id is that of its undo, with another prefix.
@@ -77,7 +77,9 @@ def _turns_behind(work: Work, change: Stored) -> list[Turn]:
     return found
 
 
-def _all_fit(work: Work, versions: FileVersions, undos: Sequence[StandingUndo], paths: Collection[str]) -> bool:
+def _all_fit(
+    work: CheckoutChanges, versions: FileVersions, undos: Sequence[StandingUndo], paths: Collection[str]
+) -> bool:
     """Return true if ``undos`` can be reversed in this order, and each reversal changes its files."""
     contents = {path: versions.load(steps.present_version(work, path)) for path in paths}
     for undo in undos:

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from synapse_git.changes.turns import review
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions
-from synapse_git.changes.uncommitted.checkout_work import Blob, Work
+from synapse_git.changes.uncommitted.checkout_work import Blob, CheckoutChanges
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_matching import fingerprint
 from synapse_git.history.lines.writers import PERSON, Writer
@@ -35,7 +35,7 @@ class _Difference(NamedTuple):
     of_mode: bool
 
 
-def give_back(work: Work, undo: Stored, agent: str, replaced: Blob) -> None:
+def give_back(work: CheckoutChanges, undo: Stored, agent: str, replaced: Blob) -> None:
     """Attribute to ``agent`` the lines that a redo has just changed by reversing ``undo``. Raises: CheckoutError.
 
     ``replaced`` is the file as it was before the redo. A line is reassigned only if the history shows that the agent
@@ -72,7 +72,7 @@ def give_back(work: Work, undo: Stored, agent: str, replaced: Blob) -> None:
     work.store.put_file(work.worktree, undo.path, replace(file.state, ownership=Ownership.of(owned)))
 
 
-def _written_by(work: Work, undo: Stored, agent: str) -> _Difference:
+def _written_by(work: CheckoutChanges, undo: Stored, agent: str) -> _Difference:
     """Return what the agent had changed in the file before the undo.
 
     A line does not count if somebody else, such as the user, wrote the same line after the agent.

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from synapse_git.base import content_kinds, files
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.turns.file_versions import FileVersions
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.undo_stack.standing_undos import StandingUndo
 from synapse_git.history.lines import line_matching, same_file
 from synapse_git.history.recovery import lost_lines
@@ -36,7 +36,7 @@ def is_rename(versions: FileVersions, deletion: Stored, creation: Stored) -> boo
     )
 
 
-def with_later_edits(work: Work, undo: StandingUndo, later: Sequence[StandingUndo]) -> dict[str, Version]:
+def with_later_edits(work: CheckoutChanges, undo: StandingUndo, later: Sequence[StandingUndo]) -> dict[str, Version]:
     """Return what the redo should write under both names of each renamed and edited file, by path.
 
     A file is left out if its edits cannot be carried over to the new name.

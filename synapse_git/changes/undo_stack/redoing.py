@@ -11,7 +11,7 @@ from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import FileVersions
 from synapse_git.changes.uncommitted import patches, worktree_files
-from synapse_git.changes.uncommitted.checkout_work import Blob, Work, matches
+from synapse_git.changes.uncommitted.checkout_work import Blob, CheckoutChanges, matches
 from synapse_git.changes.undo.check import others_lines
 from synapse_git.changes.undo.held_lines import CheckTargets
 from synapse_git.changes.undo.model.steps import UndoStep
@@ -67,7 +67,7 @@ def redo(
             needed.
         check_targets: gets the planned writes, also in a dry run. It can stop the redo by raising an exception.
     """
-    work = Work.of(recorder)
+    work = CheckoutChanges.of(recorder)
     undos = standing_undos.find(work.store, work.worktree)
     undo = standing_undos.named(undos, request.id)
     # A "standing" undo is one that has not been reversed yet. They are listed newest first.
@@ -105,7 +105,7 @@ def redo(
     return Redone(paths, unstaged=_unstaged(work, undo, writes)), changes
 
 
-def _unstaged(work: Work, undo: StandingUndo, writes: Sequence[_Write]) -> list[str]:
+def _unstaged(work: CheckoutChanges, undo: StandingUndo, writes: Sequence[_Write]) -> list[str]:
     """Return the files that the undo had unstaged, and that the user may want to stage again."""
     marked = {stored.path for stored in undo.entries if stored.entry.unstaged}
     if not marked:
@@ -117,7 +117,7 @@ def _unstaged(work: Work, undo: StandingUndo, writes: Sequence[_Write]) -> list[
     return sorted(path for path in addable if path in marked)
 
 
-def _chosen_entries(work: Work, undo: StandingUndo, pathspecs: Sequence[str]) -> list[Stored]:
+def _chosen_entries(work: CheckoutChanges, undo: StandingUndo, pathspecs: Sequence[str]) -> list[Stored]:
     """Return the undo's entries that match ``pathspecs``. Raises: CheckoutError.
 
     If one name of a renamed file matches, the entry for its other name is included too.
@@ -135,7 +135,9 @@ def _chosen_entries(work: Work, undo: StandingUndo, pathspecs: Sequence[str]) ->
     return chosen
 
 
-def _first_to_reverse(work: Work, undo: StandingUndo, later: Sequence[StandingUndo], blocked: Sequence[Blocked]) -> str:
+def _first_to_reverse(
+    work: CheckoutChanges, undo: StandingUndo, later: Sequence[StandingUndo], blocked: Sequence[Blocked]
+) -> str:
     """Return the id of a later undo that blocks this redo, and that can itself be reversed now.
 
     Return '' if reversing later undos would not help.
@@ -151,7 +153,9 @@ def _first_to_reverse(work: Work, undo: StandingUndo, later: Sequence[StandingUn
     return first.id
 
 
-def _plan(work: Work, undo: StandingUndo, later: Sequence[StandingUndo]) -> tuple[list[_Write], list[Blocked]]:
+def _plan(
+    work: CheckoutChanges, undo: StandingUndo, later: Sequence[StandingUndo]
+) -> tuple[list[_Write], list[Blocked]]:
     """Return the writes that would reverse the undo, and the files in which it cannot be reversed."""
     reversals = Reversals(work.store, work.tree.objects)
     renamed = redo_renames.with_later_edits(work, undo, later)
@@ -173,7 +177,7 @@ def _plan(work: Work, undo: StandingUndo, later: Sequence[StandingUndo]) -> tupl
 
 
 def _plan_file(
-    work: Work, reversals: Reversals, before_undo: Version, undo: StandingUndo, renamed: Version | None
+    work: CheckoutChanges, reversals: Reversals, before_undo: Version, undo: StandingUndo, renamed: Version | None
 ) -> _Write:
     """Plan the redo of one file, and back up its current content.
 
@@ -210,7 +214,7 @@ def _plan_file(
     return _Write(result, standing, Blob(git_mode(result.copy.mode), content))
 
 
-def _users_paths_at_stake(work: Work, undo: StandingUndo, writes: Sequence[_Write]) -> list[str]:
+def _users_paths_at_stake(work: CheckoutChanges, undo: StandingUndo, writes: Sequence[_Write]) -> list[str]:
     """Return the paths from which ``writes`` would remove the user's uncommitted changes."""
     steps = []
     for version, _, target in writes:
@@ -228,7 +232,7 @@ def _newest_in(undos: Sequence[StandingUndo], paths: Sequence[str]) -> str:
     return next((undo.id for undo in undos if not set(paths).isdisjoint(undo.paths)), "")
 
 
-def _patch(work: Work, writes: Sequence[_Write]) -> bytes:
+def _patch(work: CheckoutChanges, writes: Sequence[_Write]) -> bytes:
     """Return the writes as a patch. Ignored and hidden files may hold secrets, so they are left out."""
     ignored = work.tree.ignored([write.version.path for write in writes])
     sides = {}
@@ -238,7 +242,7 @@ def _patch(work: Work, writes: Sequence[_Write]) -> bytes:
     return patches.between(work.tree, sides, patches.TO_READ)
 
 
-def _write_all(work: Work, writes: Sequence[_Write], kept_directories: Sequence[str]) -> Blocked | None:
+def _write_all(work: CheckoutChanges, writes: Sequence[_Write], kept_directories: Sequence[str]) -> Blocked | None:
     """Write all files, and return None. If one fails, restore those already written and return the failure."""
     written: list[_Write] = []
     with Replacer(work.store.folder) as replacer:
@@ -261,7 +265,9 @@ def _write_all(work: Work, writes: Sequence[_Write], kept_directories: Sequence[
     return None
 
 
-def _put_back(work: Work, replacer: Replacer, written: Sequence[_Write], kept_directories: Sequence[str]) -> None:
+def _put_back(
+    work: CheckoutChanges, replacer: Replacer, written: Sequence[_Write], kept_directories: Sequence[str]
+) -> None:
     """Restore the files that a failed redo has already written.
 
     Raises: CheckoutError, which names the files that could not be restored.
@@ -282,7 +288,13 @@ def _put_back(work: Work, replacer: Replacer, written: Sequence[_Write], kept_di
 
 
 def _replace(
-    work: Work, replacer: Replacer, path: str, standing: PathSnapshot, target: Blob, model: Copy, kept: Sequence[str]
+    work: CheckoutChanges,
+    replacer: Replacer,
+    path: str,
+    standing: PathSnapshot,
+    target: Blob,
+    model: Copy,
+    kept: Sequence[str],
 ) -> None:
     if target.mode:
         worktree_files.write(replacer, work.tree, path, standing, target, model)
@@ -290,7 +302,7 @@ def _replace(
         worktree_files.delete(replacer, work.tree, path, standing, kept)
 
 
-def _content(work: Work, kept: PathSnapshot) -> Blob:
+def _content(work: CheckoutChanges, kept: PathSnapshot) -> Blob:
     if not kept.mode:
         return Blob(0, b"")
     return Blob(git_mode(kept.mode), work.store.blobs.get(kept.blob))

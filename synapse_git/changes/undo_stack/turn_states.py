@@ -12,7 +12,7 @@ from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.turns.file_versions import FileVersions, VersionRef
 from synapse_git.changes.turns.review import TurnReview, TurnSummary, entries_of
 from synapse_git.changes.turns.undone import Extent, UndoneTurns
-from synapse_git.changes.uncommitted.checkout_work import Work, matches
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, matches
 from synapse_git.changes.undo.request import UndoRequest, UndoResult
 from synapse_git.history.storage import unrecorded_calls
 from synapse_git.history.storage.records import EntryKind
@@ -45,7 +45,10 @@ class TurnStates:
     """Classifies turns for a bare `undo`. Only the files of ``pathspecs`` count. Methods may raise `CheckoutError`."""
 
     def __init__(
-        self, work: Work, pathspecs: Sequence[str] = (), plan: Callable[[UndoRequest], UndoResult] | None = None
+        self,
+        work: CheckoutChanges,
+        pathspecs: Sequence[str] = (),
+        plan: Callable[[UndoRequest], UndoResult] | None = None,
     ) -> None:
         """``plan`` makes a dry run of an undo. `is_left_behind` needs it to tell that a turn's changes are gone."""
         self._plan = plan

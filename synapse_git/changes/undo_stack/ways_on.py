@@ -23,7 +23,7 @@ from synapse_git.base.errors import UsageError
 from synapse_git.changes.turns import review
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions, VersionRef
 from synapse_git.changes.uncommitted import line_writers
-from synapse_git.changes.uncommitted.checkout_work import Work, matches
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, matches
 from synapse_git.changes.undo.request import KeptChange, UndoRequest, UndoResult
 from synapse_git.changes.undo_stack import reasons
 from synapse_git.history.lines import line_matching
@@ -111,7 +111,7 @@ def keeping_guesses(request: UndoRequest, attempt: Attempt) -> UndoOption | None
     return UndoOption(narrower, "Keep these files, and undo the rest?", "To undo only the rest", plan)
 
 
-def find(work: Work, request: UndoRequest, outcome: UndoResult, attempt: Attempt) -> UndoOptions:
+def find(work: CheckoutChanges, request: UndoRequest, outcome: UndoResult, attempt: Attempt) -> UndoOptions:
     """Find undos that would work where ``request`` has left changes in place.
 
     ``outcome`` is the result of ``request``, or of its dry run. Raises: whatever ``attempt`` raises.
@@ -179,7 +179,7 @@ def _repeatable(request: UndoRequest, outcome: UndoResult) -> UndoRequest:
 
 
 def _widen_until_it_works(
-    work: Work, asked: UndoRequest, refusal: UndoResult, attempt: Attempt
+    work: CheckoutChanges, asked: UndoRequest, refusal: UndoResult, attempt: Attempt
 ) -> tuple[UndoOption | None, list[KeptChange]]:
     """Widen the request until a dry run succeeds. Return that option or None, and all obstacles that were met."""
     request, outcome, obstacles = asked, refusal, list(refusal.left)
@@ -228,7 +228,7 @@ def _with_obstacles(request: UndoRequest, outcome: UndoResult, *, all_later: boo
     return request
 
 
-def _with_wider_scope(work: Work, request: UndoRequest, outcome: UndoResult) -> UndoRequest:
+def _with_wider_scope(work: CheckoutChanges, request: UndoRequest, outcome: UndoResult) -> UndoRequest:
     """Return the request with a wider scope, for when including the obstacles has not helped.
 
     The first of these steps that applies is taken: whole files instead of lines, the files that contain the obstacles,
@@ -247,7 +247,7 @@ def _with_wider_scope(work: Work, request: UndoRequest, outcome: UndoResult) -> 
 
 
 def _sparing_unrelated_files(
-    work: Work, request: UndoRequest, plan: UndoResult, obstacles: Sequence[KeptChange], attempt: Attempt
+    work: CheckoutChanges, request: UndoRequest, plan: UndoResult, obstacles: Sequence[KeptChange], attempt: Attempt
 ) -> tuple[UndoRequest, UndoResult]:
     """Narrow the request to leave out files whose changes may all be the user's, and that block nothing."""
     unrelated = {kept.path for kept in obstacles if kept.why == "doubtful"}
@@ -286,7 +286,7 @@ def _describe(asked: UndoRequest, refusal: UndoResult, request: UndoRequest, pla
     return UndoOption(request, f"Undo {action}?", f"To undo {action}", plan)
 
 
-def all_turns(work: Work, request: UndoRequest) -> UndoRequest:
+def all_turns(work: CheckoutChanges, request: UndoRequest) -> UndoRequest:
     """Turn a request to undo an agent's changes into a request to undo all of its turns. Raises: UsageError.
 
     Only an undo of turns can include the user's corrections.
@@ -298,7 +298,7 @@ def all_turns(work: Work, request: UndoRequest) -> UndoRequest:
 
 
 def _writer_with_corrections(
-    work: Work, request: UndoRequest, refusal: UndoResult, attempt: Attempt
+    work: CheckoutChanges, request: UndoRequest, refusal: UndoResult, attempt: Attempt
 ) -> UndoOption | None:
     """Offer to undo all of an agent's changes together with the user's corrections of them.
 
@@ -314,7 +314,9 @@ def _writer_with_corrections(
     return _describe(request, refusal._replace(turns=plan.turns), wider, plan)
 
 
-def _builder_first(work: Work, request: UndoRequest, refusal: UndoResult, attempt: Attempt) -> UndoOption | None:
+def _builder_first(
+    work: CheckoutChanges, request: UndoRequest, refusal: UndoResult, attempt: Attempt
+) -> UndoOption | None:
     """Offer the user to first undo another agent's changes, in the files where they build on the undone changes."""
     if request.actor:
         return None
@@ -356,7 +358,10 @@ def _take_what_was_spared(request: UndoRequest, outcome: UndoResult, attempt: At
 
 
 def _lines_at_stake(
-    work: Work, obstacles: Sequence[KeptChange], ways: Sequence[UndoOption], last_versions: Mapping[str, VersionRef]
+    work: CheckoutChanges,
+    obstacles: Sequence[KeptChange],
+    ways: Sequence[UndoOption],
+    last_versions: Mapping[str, VersionRef],
 ) -> list[DependentLine]:
     """Return the lines that conflict with the undo, and the user's corrections that one of ``ways`` would remove."""
     numbers = defaultdict[str, set[int]](set)
@@ -382,7 +387,7 @@ def _lines_at_stake(
     return at_stake
 
 
-def _last_versions_of_turns(work: Work, request: UndoRequest, outcome: UndoResult) -> dict[str, VersionRef]:
+def _last_versions_of_turns(work: CheckoutChanges, request: UndoRequest, outcome: UndoResult) -> dict[str, VersionRef]:
     """Return the last version that the chosen turns wrote of each file, by path."""
     versions = FileVersions(work.store, work.tree)
     found = {}
@@ -393,7 +398,7 @@ def _last_versions_of_turns(work: Work, request: UndoRequest, outcome: UndoResul
     return found
 
 
-def _changed_since(work: Work, version: VersionRef) -> set[int]:
+def _changed_since(work: CheckoutChanges, version: VersionRef) -> set[int]:
     """Return the numbers of the file's current lines that ``version`` does not have, ignoring layout."""
     earlier = FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES).load(version) or MISSING
     content = files.read_or_empty(work.tree.full(version.path), HISTORY_MAX_FILE_BYTES)
@@ -402,7 +407,7 @@ def _changed_since(work: Work, version: VersionRef) -> set[int]:
     return set(range(1, len(now) + 1)) - {row + 1 for _, row in line_matching.equal_pairs(old, now)}
 
 
-def _comment(work: Work, request: UndoRequest, outcome: UndoResult, obstacles: Sequence[KeptChange]) -> str:
+def _comment(work: CheckoutChanges, request: UndoRequest, outcome: UndoResult, obstacles: Sequence[KeptChange]) -> str:
     """Return a message that asks the agent to take one turn out by hand, or '' unless later turns block the undo."""
     if len(outcome.turns) != 1 or not any(kept.turns for kept in obstacles):
         return ""

@@ -17,7 +17,7 @@ from synapse_git.agents.background_waits import WaitEnd
 from synapse_git.base import repo_paths
 from synapse_git.base.errors import HubUnreachable
 from synapse_git.changes.commit import joint
-from synapse_git.changes.uncommitted.checkout_work import Work, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, written_by
 from synapse_git.cli.commit import commit_wait_advice
 from synapse_git.cli.commit.commit_wait import BeingJoined, Blocked, CommitWait, Progress, Waiting
 from synapse_git.cli.common import holder_waits, output, work_access
@@ -56,7 +56,7 @@ def run(context: Context, request: CommitRequest, wait_s: float) -> bool:
     return True
 
 
-def _see_as_commit_does(context: Context, work: Work, request: CommitRequest) -> None:
+def _see_as_commit_does(context: Context, work: CheckoutChanges, request: CommitRequest) -> None:
     """Make ``work``, the checkout's uncommitted changes, attribute lines to writers as the refused `commit` did.
 
     A "writer" is an agent or the user. A "correction" is the user's change to one of the agent's uncommitted lines.

@@ -1,6 +1,6 @@
 """Commit one writer's changes, and leave everybody else's uncommitted (the ``commit`` command).
 
-A "writer" is an agent or the user. `Work` holds a checkout's uncommitted changes, by writer. A "turn" is an agent's
+A "writer" is an agent or the user. `CheckoutChanges` holds a checkout's uncommitted changes, by writer. A "turn" is an agent's
 work on one prompt. A "correction" is a change that the user has made to an agent's uncommitted line.
 
 This file works out whose changes to commit, and checks that the caller may commit them. `commit_attempts` makes the
@@ -20,7 +20,7 @@ from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.commit.committing import CommitSetup
 from synapse_git.changes.turns.chosen_turns import TurnWork
 from synapse_git.changes.uncommitted import moves
-from synapse_git.changes.uncommitted.checkout_work import Work, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, written_by
 from synapse_git.cli.commit import (
     commit_attempts,
     commit_hooks,
@@ -200,7 +200,7 @@ def _amending(context: Context, call: CommitCall) -> CommitCall:
     raise CheckoutError(f"there is no commit to amend yet. Make the first one: {call.as_new_commit().line}")
 
 
-def _refuse_amend_elsewhere(context: Context, here: Work, there: Work, call: CommitCall) -> None:
+def _refuse_amend_elsewhere(context: Context, here: CheckoutChanges, there: CheckoutChanges, call: CommitCall) -> None:
     """Raise UsageError for --amend, when the changes are in another worktree than the one that the command names.
 
     Before the command ran, our hooks checked the last commit of the named worktree only.
@@ -210,7 +210,9 @@ def _refuse_amend_elsewhere(context: Context, here: Work, there: Work, call: Com
         raise UsageError(f"those changes are in another worktree. To amend the last commit there: {command}")
 
 
-def _check_writers(context: Context, work: Work, call: CommitCall, pathspecs: Sequence[str]) -> Sequence[str]:
+def _check_writers(
+    context: Context, work: CheckoutChanges, call: CommitCall, pathspecs: Sequence[str]
+) -> Sequence[str]:
     """Check that the caller may commit each named writer's changes. Return the writers that the user has approved.
 
     Raises: Refused, for a writer whose changes the caller may not commit.
@@ -223,7 +225,7 @@ def _check_writers(context: Context, work: Work, call: CommitCall, pathspecs: Se
     return partners
 
 
-def _with_turns(context: Context, work: Work, call: CommitCall, turn_words: Sequence[str]) -> CommitCall:
+def _with_turns(context: Context, work: CheckoutChanges, call: CommitCall, turn_words: Sequence[str]) -> CommitCall:
     """Return ``call`` with the turns that the command line names, and their agent if the user has named none.
 
     Raises: UsageError.
@@ -252,7 +254,9 @@ def _only_agent(names: Sequence[str]) -> str:
     return names[0]
 
 
-def _is_joined(context: Context, work: Work, other: str, writers: Sequence[str], pathspecs: Sequence[str]) -> bool:
+def _is_joined(
+    context: Context, work: CheckoutChanges, other: str, writers: Sequence[str], pathspecs: Sequence[str]
+) -> bool:
     """Return true if the calling agent may commit the changes of ``other`` together with its own.
 
     It may if the two agents' changes cannot be separated, as when one has rewritten the other's lines. That must hold

@@ -20,7 +20,7 @@ from synapse_git.changes.commit.committing import CommitResult, CommitSetup, Ove
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns import gaps as turn_gaps
 from synapse_git.changes.turns.chosen_turns import TurnWork, turn_number
-from synapse_git.changes.uncommitted.checkout_work import Work, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, written_by
 from synapse_git.cli.commit import commit_hooks, commit_left_overs, commit_report, commit_tested
 from synapse_git.cli.commit.commit_call import CommitCall, read_message
 from synapse_git.cli.common import output, work_access, writing_spans
@@ -55,7 +55,7 @@ class _Postponed(NamedTuple):
 
 
 def run(
-    context: Context, work: Work, request: commit_plan.CommitSpec, invocation: CommitSetup, call: CommitCall
+    context: Context, work: CheckoutChanges, request: commit_plan.CommitSpec, invocation: CommitSetup, call: CommitCall
 ) -> Finished | JointResult:
     """Make the commit. If it depends on the changes of working agents, commit after them or together with them.
 
@@ -97,7 +97,7 @@ def _is_unexplained_failure(outcome: CommitResult) -> bool:
 
 def _attempt(
     context: Context,
-    work: Work,
+    work: CheckoutChanges,
     request: commit_plan.CommitSpec,
     invocation: CommitSetup,
     call: CommitCall,
@@ -154,7 +154,9 @@ def _attempt(
             first_paths = {part.file.path for part in plan.parts}
 
 
-def _plan(context: Context, work: Work, request: commit_plan.CommitSpec, call: CommitCall) -> commit_plan.Plan:
+def _plan(
+    context: Context, work: CheckoutChanges, request: commit_plan.CommitSpec, call: CommitCall
+) -> commit_plan.Plan:
     """Return the plan for the commit, which may still depend on other writers' changes.
 
     Raises: Refused, if the commit would be empty; UsageError.

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.commit.enclosed_lines import EnclosedLines
-from synapse_git.changes.uncommitted.checkout_work import Work, names_of
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, names_of
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.history.lines.writers import Writer
@@ -15,7 +15,7 @@ from synapse_git.history.lines.writers import Writer
 _SHOWN = 5
 
 
-def mention(context: Context, work: Work, agent: str, enclosed: Sequence[EnclosedLines]) -> None:
+def mention(context: Context, work: CheckoutChanges, agent: str, enclosed: Sequence[EnclosedLines]) -> None:
     """Quote each line whose writer is in doubt, with the commands that add it to the commit of ``agent``."""
     enclosed = [group for group in enclosed if any(map(_may_be_misjudged, group.writers))]
     for group in enclosed[:_SHOWN]:

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 
 from synapse_git.base.errors import Refused
 from synapse_git.changes.commit.committing import CommitResult, CommitSetup, HookResult, StagedCommit
-from synapse_git.changes.uncommitted.checkout_work import FileWork, Work, names_of
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, FileWork, names_of
 from synapse_git.cli.common import output, progress_line, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.history.lines.writers import Chosen
@@ -31,7 +31,7 @@ def run_in_copy(context: Context, commit: StagedCommit) -> HookResult | None:
     return pre_commit.run(here, commit, progress_line.shown(context.env), _note)
 
 
-def needs_repeat(work: Work, invocation: CommitSetup, outcome: CommitResult) -> bool:
+def needs_repeat(work: CheckoutChanges, invocation: CommitSetup, outcome: CommitResult) -> bool:
     """Return true if the commit should be tried again with the hook in a private copy.
 
     That is so if the hook has staged other writers' changes in the checkout, and the copy has not been tried yet.
@@ -125,7 +125,7 @@ def _by_writer(context: Context, drafts: Sequence[FileWork], chosen: Chosen) -> 
     return "; ".join(f"{output.listed(paths[name])} by {work_access.label(context, name)}" for name in paths)
 
 
-def _checkout(work: Work) -> Checkout:
+def _checkout(work: CheckoutChanges) -> Checkout:
     return Checkout(work.tree.root, work.tree.git_dir, work.tree.common_dir, {})
 
 

@@ -13,7 +13,7 @@ from synapse_git.base import os_paths, repo_paths, texts
 from synapse_git.base.errors import CheckoutError, HubUnreachable, Refused
 from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.commit import prerequisites
-from synapse_git.changes.uncommitted.checkout_work import Work, is_called, names_of, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, is_called, names_of, written_by
 from synapse_git.cli.commit.commit_call import CommitCall
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
@@ -25,7 +25,7 @@ _SHOWN = 10
 _MAX_SESSIONS = 2
 
 
-def adopt_needed(context: Context, work: Work, request: commit_plan.CommitSpec) -> None:
+def adopt_needed(context: Context, work: CheckoutChanges, request: commit_plan.CommitSpec) -> None:
     """Adopt the left-over lines that the agent's own changes depend on. Raises: CheckoutError."""
     if work_access.acting_agent(context) not in request.writers:
         return
@@ -39,9 +39,9 @@ def adopt_needed(context: Context, work: Work, request: commit_plan.CommitSpec) 
             _adopt(context, work, name, work_access.exact_pathspecs(work, sorted(paths)))
 
 
-def mention(context: Context, work: Work, pathspecs: Sequence[str], call: CommitCall) -> None:
+def mention(context: Context, work: CheckoutChanges, pathspecs: Sequence[str], call: CommitCall) -> None:
     """Name the left-over files that stay uncommitted. Raises: CheckoutError."""
-    work = Work(work.store, work.worktree, work.tree)
+    work = CheckoutChanges(work.store, work.worktree, work.tree)
     apply_viewpoint(context, work, [work_access.acting_agent(context)])
     earlier = _earlier_sessions(context, work)
     if earlier:
@@ -65,7 +65,7 @@ def mention(context: Context, work: Work, pathspecs: Sequence[str], call: Commit
             )
 
 
-def mention_in_task(context: Context, work: Work) -> None:
+def mention_in_task(context: Context, work: CheckoutChanges) -> None:
     """Name the files that the agent has claimed, and in which a concurrent session has left changes when it ended.
 
     Those changes count as the user's, which an agent can commit by naming the files. Raises: CheckoutError.
@@ -96,7 +96,7 @@ def _claimed_paths(context: Context, paths: Sequence[str]) -> list[str]:
     return [path for path in paths if scope.intersection(repo_paths.upwards(context.checkout.spell(path)))]
 
 
-def _earlier_sessions(context: Context, work: Work) -> list[str]:
+def _earlier_sessions(context: Context, work: CheckoutChanges) -> list[str]:
     """Return the other sessions whose uncommitted changes the calling agent may commit.
 
     The list is empty if the user runs the command.
@@ -108,7 +108,7 @@ def _earlier_sessions(context: Context, work: Work) -> list[str]:
     return [name for name in names if not is_called(name, agent) and work_access.may_act_for(context, work, name)]
 
 
-def _adopt(context: Context, work: Work, name: str, pathspecs: Sequence[str]) -> None:
+def _adopt(context: Context, work: CheckoutChanges, name: str, pathspecs: Sequence[str]) -> None:
     body = {
         "root": os_paths.to_wire(work.tree.root),
         "writer": name,

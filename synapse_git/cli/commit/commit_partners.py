@@ -4,13 +4,13 @@ from collections.abc import Sequence
 
 from synapse_git.agents import process_calls
 from synapse_git.agents.consent import Degree
-from synapse_git.changes.uncommitted.checkout_work import Work, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, written_by
 from synapse_git.cli.common import work_access
 from synapse_git.cli.common.context import Context
 lazy from synapse_git.changes.uncommitted import approved_work
 
 
-def agreed(context: Context, work: Work, writers: Sequence[str], pathspecs: Sequence[str]) -> list[str]:
+def agreed(context: Context, work: CheckoutChanges, writers: Sequence[str], pathspecs: Sequence[str]) -> list[str]:
     """Return the other ``writers`` whose changes in ``pathspecs`` the user has allowed the running tool call to commit.
 
     The approval must cover all of a writer's changes in those paths.

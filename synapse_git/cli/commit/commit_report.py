@@ -11,7 +11,7 @@ from synapse_git.changes.commit import adjustments, enclosed_lines
 from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.commit.committing import CommitResult, Part
 from synapse_git.changes.separability import unchecked
-from synapse_git.changes.uncommitted.checkout_work import Work, names_of, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, names_of, written_by
 from synapse_git.cli.commit import commit_enclosed, commit_numbers, commit_tested
 from synapse_git.cli.commit.commit_call import CommitCall
 from synapse_git.cli.common import output, work_access
@@ -25,7 +25,7 @@ _SHOWN = 10
 
 def show(
     context: Context,
-    work: Work,
+    work: CheckoutChanges,
     request: commit_plan.CommitSpec,
     names: Sequence[str],
     plan: commit_plan.Plan,
@@ -58,7 +58,7 @@ def show_joint(context: Context, result: JointResult) -> None:
 
 
 def _document(
-    work: Work, names: Sequence[str], plan: commit_plan.Plan, outcome: CommitResult, amended: str
+    work: CheckoutChanges, names: Sequence[str], plan: commit_plan.Plan, outcome: CommitResult, amended: str
 ) -> dict[str, object]:
     planned, unchecked_paths = plan.parts, unchecked.paths(plan.cuts)
     chosen = written_by(*names)
@@ -90,14 +90,14 @@ def file_document(part: Part, chosen: Chosen) -> dict[str, object]:
     return document
 
 
-def _corrected(work: Work, plan: commit_plan.Plan) -> list[str]:
+def _corrected(work: CheckoutChanges, plan: commit_plan.Plan) -> list[str]:
     """Return the committed paths in which the user has corrected the agent's lines."""
     return [part.file.path for part in plan.parts if part.file.path in work.corrected_paths]
 
 
 def _report(
     context: Context,
-    work: Work,
+    work: CheckoutChanges,
     names: Sequence[str],
     plan: commit_plan.Plan,
     outcome: CommitResult,
@@ -137,7 +137,7 @@ def _report(
         output.result("\n".join([*notes, *replaced]))
 
 
-def _on_shared_files(context: Context, work: Work, parts: Sequence[Part], chosen: Chosen) -> list[str]:
+def _on_shared_files(context: Context, work: CheckoutChanges, parts: Sequence[Part], chosen: Chosen) -> list[str]:
     """Return up to two notes: whose changes stay uncommitted, and whose went in because a file cannot be divided."""
 
     def others_in(selected_parts: Sequence[Part]) -> str:

@@ -15,7 +15,7 @@ from synapse_git.base.errors import CheckoutError, Refused
 from synapse_git.changes.commit import committing, doubtful_changes
 from synapse_git.changes.commit.committing import CommitResult, Part
 from synapse_git.changes.commit.planning import CommitSpec
-from synapse_git.changes.uncommitted.checkout_work import Work, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, written_by
 from synapse_git.cli.commit.commit_call import CommitCall
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.command_lines import CommandLine, repeated
@@ -51,7 +51,9 @@ class _Comparison(NamedTuple):
         return self.run.status == 0 and not self.differing and not self.rewritten
 
 
-def has_passed(context: Context, work: Work, writers: Sequence[str], head: str, parts: Sequence[Part]) -> bool:
+def has_passed(
+    context: Context, work: CheckoutChanges, writers: Sequence[str], head: str, parts: Sequence[Part]
+) -> bool:
     """Return true if the last run for ``writers`` is known to have passed on exactly ``head`` plus ``parts``.
 
     ``writers`` need not include the caller, and ``parts`` may have other writers' changes too.
@@ -64,7 +66,7 @@ def has_passed(context: Context, work: Work, writers: Sequence[str], head: str, 
 
 
 def check(
-    context: Context, work: Work, writers: Sequence[str], head: str, parts: Sequence[Part], call: CommitCall
+    context: Context, work: CheckoutChanges, writers: Sequence[str], head: str, parts: Sequence[Part], call: CommitCall
 ) -> None:
     """Enforce ``--if-tested``, if ``call`` has it. Raises: Refused, unless `has_passed`."""
     if OPTION not in call.flags:
@@ -101,7 +103,7 @@ def check(
     raise _refused(why, _advice_for_difference(work, run, call, test, is_overtaken_again=is_overtaken_again))
 
 
-def report_if_done(context: Context, work: Work, request: CommitSpec, call: CommitCall) -> bool:
+def report_if_done(context: Context, work: CheckoutChanges, request: CommitSpec, call: CommitCall) -> bool:
     """Report success for a repeated ``--if-tested`` whose changes are already committed, and return true.
 
     An agent may repeat a whole shell line that tests, commits and pushes. The commit must then succeed, so that the
@@ -127,7 +129,9 @@ def report_if_done(context: Context, work: Work, request: CommitSpec, call: Comm
     return True
 
 
-def note(context: Context, work: Work, names: Sequence[str], parts: Sequence[Part], outcome: CommitResult) -> str:
+def note(
+    context: Context, work: CheckoutChanges, names: Sequence[str], parts: Sequence[Part], outcome: CommitResult
+) -> str:
     """Return a warning that the commit just made may be untested, or ''.
 
     A commit of only whole files gets a warning only if other commits have overtaken a run that passed.
@@ -157,7 +161,7 @@ def note(context: Context, work: Work, names: Sequence[str], parts: Sequence[Par
 
 
 def _compare(
-    context: Context, work: Work, writers: Sequence[str], head: str, parts: Sequence[Part]
+    context: Context, work: CheckoutChanges, writers: Sequence[str], head: str, parts: Sequence[Part]
 ) -> _Comparison | None:
     """Compare ``head`` plus ``parts`` with the last run, if there is one. Raises: CheckoutError, OSError."""
     run = run_records.latest(context.env, work.tree, writers, work_access.acting_agent(context))
@@ -173,7 +177,7 @@ def _compare(
     return _Comparison(run, sorted(set(differing)), sorted(rewritten))
 
 
-def _committed_since(work: Work, compared: _Comparison, head: str, parts: Sequence[Part]) -> list[str]:
+def _committed_since(work: CheckoutChanges, compared: _Comparison, head: str, parts: Sequence[Part]) -> list[str]:
     """Return the untested files that other commits have changed since a passing run of these changes began."""
     run = compared.run
     # The run says nothing about this commit if it ended before any of the committed files began to differ from HEAD.
@@ -186,13 +190,13 @@ def _committed_since(work: Work, compared: _Comparison, head: str, parts: Sequen
     return [path for path in compared.differing if path in committed]
 
 
-def _test_command(context: Context, work: Work, call: CommitCall) -> CommandLine:
+def _test_command(context: Context, work: CheckoutChanges, call: CommitCall) -> CommandLine:
     directory = work.tree.root if work_access.is_elsewhere(context, work) else call.directory
     return CommandLine(["alone", *repeated("--of", call.writers)], ["TESTS"], directory)
 
 
 def _advice_for_difference(
-    work: Work, run: RunRecord, call: CommitCall, test: CommandLine, *, is_overtaken_again: bool
+    work: CheckoutChanges, run: RunRecord, call: CommitCall, test: CommandLine, *, is_overtaken_again: bool
 ) -> str:
     if run.submodules:
         submodule = work.tree.full(repo_paths.from_bytes(run.submodules[0]))

@@ -29,7 +29,7 @@ from synapse_git.changes.commit import joint
 from synapse_git.changes.commit.order import Order, Trials
 from synapse_git.changes.commit.planning import CommitSpec, Plan
 from synapse_git.changes.plumbing import index_lock
-from synapse_git.changes.uncommitted.checkout_work import Work, is_called, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, is_called, written_by
 from synapse_git.cli.commit import commit_tested
 from synapse_git.cli.common import work_access
 from synapse_git.cli.common.context import Context
@@ -82,7 +82,7 @@ class CommitWait:
         request: the agent's request, as it is stored at the hub.
     """
 
-    def __init__(self, context: Context, work: Work, request: CommitRequest) -> None:
+    def __init__(self, context: Context, work: CheckoutChanges, request: CommitRequest) -> None:
         self._context = context
         self._work = work
         self.request = request

@@ -9,7 +9,7 @@ import time
 from synapse_git.base import files, polling
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.plumbing import index_lock
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.repo.project_hooks import LONGEST_HOOKS_S
@@ -20,7 +20,7 @@ _PATIENCE_S = 90.0
 _POLL_S = 0.2
 
 
-def wait_until_back(context: Context, work: Work, since: float = 0.0) -> None:
+def wait_until_back(context: Context, work: CheckoutChanges, since: float = 0.0) -> None:
     """Wait until the hooks that removed the changes have ended, and the edit history shows the changes again.
 
     ``since`` is the Unix time of an earlier call. Removals before that time need no second check.
@@ -37,7 +37,7 @@ def wait_until_back(context: Context, work: Work, since: float = 0.0) -> None:
         work_access.refresh(context, work.store, work.tree.root)
 
 
-def _wait_for_hooks(work: Work, removed_at: float, deadline: float) -> None:
+def _wait_for_hooks(work: CheckoutChanges, removed_at: float, deadline: float) -> None:
     root, git_dir = work.tree.root, work.tree.git_dir
 
     def are_running() -> bool:

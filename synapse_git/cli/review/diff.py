@@ -1,6 +1,6 @@
 """The command ``diff``: show uncommitted changes, grouped by the agent or user who wrote them.
 
-A `Work` object has the uncommitted changes of one checkout. A "turn" is all that an agent does for one prompt. The
+A `CheckoutChanges` object has the uncommitted changes of one checkout. A "turn" is all that an agent does for one prompt. The
 options for turns, unseen turns and branches are implemented in `diff_turn`, `diff_new` and `diff_branch`.
 """
 
@@ -13,7 +13,14 @@ import click
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.changes.uncommitted import patches
-from synapse_git.changes.uncommitted.checkout_work import Counts, FileWork, Work, matches, names_of, written_by
+from synapse_git.changes.uncommitted.checkout_work import (
+    CheckoutChanges,
+    Counts,
+    FileWork,
+    matches,
+    names_of,
+    written_by,
+)
 from synapse_git.cli.common import output, pager, turn_access, turn_names, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.command_lines import CommandLine
@@ -76,7 +83,9 @@ def diff(
             _show_uncommitted(context, work, writer, paths, stat=stat)
 
 
-def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: Sequence[str], *, stat: bool) -> None:
+def _show_uncommitted(
+    context: Context, work: CheckoutChanges, writer: str | None, paths: Sequence[str], *, stat: bool
+) -> None:
     paths = [turn_names.existing_path(context.directory, path) or path for path in paths]
     writers = [writer] if writer else []
     command_line = CommandLine(["diff", *writers], paths, context.directory_option)
@@ -105,7 +114,7 @@ def _show_uncommitted(context: Context, work: Work, writer: str | None, paths: S
         work_access.mention_worktrees(context, work, writers, command_line)
 
 
-def _files_of(context: Context, work: Work, changed: Sequence[FileWork], writer: str) -> list[FileWork]:
+def _files_of(context: Context, work: CheckoutChanges, changed: Sequence[FileWork], writer: str) -> list[FileWork]:
     """Return the files in which ``writer`` has changed lines. Raise an error if no writer has that name."""
     files = [file for file in changed if any(map(written_by(writer), file.owners))]
     if not files:
@@ -118,7 +127,13 @@ def _owners_names(files: Sequence[FileWork]) -> list[str]:
 
 
 def _print_json(
-    context: Context, work: Work, files: Sequence[FileWork], names: Sequence[str], wanted: WantedFiles, *, stat: bool
+    context: Context,
+    work: CheckoutChanges,
+    files: Sequence[FileWork],
+    names: Sequence[str],
+    wanted: WantedFiles,
+    *,
+    stat: bool,
 ) -> None:
     document: dict[str, Any] = {"writers": [_document(work, files, name, stat=stat) for name in names]}
     output.structure(document | wanted.document() | work_access.worktree_document(context, work))
@@ -134,7 +149,7 @@ def _mention_no_changes(context: Context, writer: str | None) -> None:
 
 
 def _mention_left_out(
-    context: Context, work: Work, writer: str, changed: Sequence[FileWork], pathspecs: Sequence[str]
+    context: Context, work: CheckoutChanges, writer: str, changed: Sequence[FileWork], pathspecs: Sequence[str]
 ) -> None:
     """Print notes on the changes that the diff of ``writer`` leaves out.
 
@@ -150,7 +165,7 @@ def _mention_left_out(
         _mention_dependencies(context, work, writer, pathspecs)
 
 
-def _mention_replaced(work: Work, writer: str, pathspecs: Sequence[str]) -> None:
+def _mention_replaced(work: CheckoutChanges, writer: str, pathspecs: Sequence[str]) -> None:
     """Name the files in which the diff lacks lines that the user has replaced. Their text may have been a secret."""
     uncorrected = copy.copy(work)
     uncorrected.leave_corrections(written_by(writer))
@@ -159,7 +174,7 @@ def _mention_replaced(work: Work, writer: str, pathspecs: Sequence[str]) -> None
         output.message(f"note: this diff lacks the lines that the user has replaced in {output.listed(paths)}")
 
 
-def _mention_dependencies(context: Context, work: Work, writer: str, pathspecs: Sequence[str]) -> None:
+def _mention_dependencies(context: Context, work: CheckoutChanges, writer: str, pathspecs: Sequence[str]) -> None:
     """Print a note if the user has corrected the writer's lines, or if the diff depends on other writers' changes."""
     # If an agent runs the command, count the user's edits of the writer's lines ("corrections") as the writer's.
     work_access.take_corrections(context, work, [writer])
@@ -174,13 +189,19 @@ def _mention_dependencies(context: Context, work: Work, writer: str, pathspecs: 
         output.message(f"note: this diff cannot stand alone, since it builds on changes by {whose}. {needed.where}")
 
 
-def _is_path(context: Context, work: Work, word: str) -> bool:
+def _is_path(context: Context, work: CheckoutChanges, word: str) -> bool:
     """Return true if ``word`` names an existing path and no writer. As in Git, such a path needs no ``--``."""
     return bool(turn_names.existing_path(context.directory, word)) and not work_access.is_known(context, work, word)
 
 
 def _render_diff(
-    context: Context, work: Work, files: Sequence[FileWork], names: Sequence[str], *, stat: bool, headings: bool
+    context: Context,
+    work: CheckoutChanges,
+    files: Sequence[FileWork],
+    names: Sequence[str],
+    *,
+    stat: bool,
+    headings: bool,
 ) -> bytes:
     """Return one patch for each writer in ``names``, or only the statistics if ``stat`` is true."""
     options = pager.patch_options(work.tree.root, context.env, stat=stat) if names else []
@@ -202,7 +223,7 @@ def summary(counts: Counts) -> str:
     return f"{texts.count(counts.files, 'file')}, +{counts.added} -{counts.removed}"
 
 
-def _document(work: Work, files: Sequence[FileWork], name: str, *, stat: bool) -> dict[str, Any]:
+def _document(work: CheckoutChanges, files: Sequence[FileWork], name: str, *, stat: bool) -> dict[str, Any]:
     chosen = written_by(name)
     rows = []
     for file in (file for file in files if any(map(chosen, file.owners))):

@@ -7,7 +7,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import UsageError
 from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.uncommitted import patches
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.cli.common import output, pager, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.review.wanted_files import WantedFiles
@@ -17,7 +17,7 @@ from synapse_git.landing import branch_review
 from synapse_git.landing.branch_review import Comparison
 
 
-def show_branch(context: Context, work: Work, name: str | None, paths: Sequence[str], *, stat: bool) -> None:
+def show_branch(context: Context, work: CheckoutChanges, name: str | None, paths: Sequence[str], *, stat: bool) -> None:
     """Print the unmerged changes of ``name``, which is an agent, a branch or a worktree.
 
     If ``name`` is None, show the branch of the current worktree.
@@ -68,7 +68,7 @@ def show_branch(context: Context, work: Work, name: str | None, paths: Sequence[
     wanted.mention_left_out()
 
 
-def _comparison(context: Context, work: Work, name: str | None) -> Comparison:
+def _comparison(context: Context, work: CheckoutChanges, name: str | None) -> Comparison:
     """Find the branch that ``name`` refers to, and what to compare it with. Raises: UsageError."""
     here = context.checkout
     if name is None or name == YOU:

@@ -12,7 +12,7 @@ from synapse_git.base import texts
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.review import TurnReview, TurnSummary
 from synapse_git.changes.uncommitted import patches
-from synapse_git.changes.uncommitted.checkout_work import Work, is_called
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, is_called
 from synapse_git.cli.common import output, pager, turn_access, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.review import diff_turn
@@ -34,7 +34,7 @@ class _NewTurn(NamedTuple):
     writer: str
 
 
-def show_new(context: Context, work: Work, agent: str | None, paths: Sequence[str], *, stat: bool) -> None:
+def show_new(context: Context, work: CheckoutChanges, agent: str | None, paths: Sequence[str], *, stat: bool) -> None:
     """Print the unseen turns of ``agent``, or of all agents, in any worktree. This does not mark them as seen."""
     unseen = _find_unseen(context, work, agent)
     changed = sorted({*unseen_turn.paths for unseen_turn in unseen})
@@ -63,7 +63,7 @@ def show_new(context: Context, work: Work, agent: str | None, paths: Sequence[st
         _mention_nothing_new(context, agent, paths)
 
 
-def _find_unseen(context: Context, work: Work, agent: str | None) -> list[UnseenTurn]:
+def _find_unseen(context: Context, work: CheckoutChanges, agent: str | None) -> list[UnseenTurn]:
     """Return the unseen turns of ``agent``, or of all agents. Raise an error if no agent has that name."""
     unseen = unseen_turns.find(context.hub, work.store, context.checkout.outer.common_dir)
     if agent:
@@ -100,7 +100,9 @@ def _with_changes(
     ]
 
 
-def _document(work: Work, review: TurnReview, turn: _NewTurn, *, show_task: bool, stat: bool) -> dict[str, Any]:
+def _document(
+    work: CheckoutChanges, review: TurnReview, turn: _NewTurn, *, show_task: bool, stat: bool
+) -> dict[str, Any]:
     document = turn.summary.document(show_prompt=show_task) | {"answer": turn.unseen.answer if show_task else ""}
     if not stat:
         document |= work_access.patch_document(diff_turn.text(work, review, turn.summary, patches.TO_APPLY))
@@ -120,7 +122,7 @@ def _mention_nothing_new(context: Context, agent: str | None, paths: Sequence[st
     output.message(f"No finished turn{whose} has changes{where} that are new to {person}.")
 
 
-def _heading(work: Work, unseen: UnseenTurn, *, show_task: bool, color: bool) -> bytes:
+def _heading(work: CheckoutChanges, unseen: UnseenTurn, *, show_task: bool, color: bool) -> bytes:
     turn = unseen.turn
     lines = [f"# {turn_access.label(turn.agent, turn.number)}"]
     if unseen.root != work.tree.root:

@@ -12,7 +12,7 @@ from synapse_git.base.errors import UsageError
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.review import TurnReview, TurnSummary
 from synapse_git.changes.uncommitted import patches
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.cli.common import output, pager, turn_access, turn_names, work_access
 from synapse_git.cli.common.command_lines import CommandLine
 from synapse_git.cli.common.context import Context
@@ -24,7 +24,7 @@ from synapse_git.repo import guard_settings
 
 
 def show_turns(
-    context: Context, work: Work, agent: str | None, named: TurnNames, paths: Sequence[str], *, stat: bool
+    context: Context, work: CheckoutChanges, agent: str | None, named: TurnNames, paths: Sequence[str], *, stat: bool
 ) -> None:
     """Show the patch of each turn in ``named``, or of the last turn if none is named. Raises: UsageError."""
 
@@ -47,7 +47,7 @@ def show_turns(
 
 
 def _show_turn(
-    context: Context, work: Work, agent: str, number: int | None, paths: Sequence[str], *, stat: bool
+    context: Context, work: CheckoutChanges, agent: str, number: int | None, paths: Sequence[str], *, stat: bool
 ) -> None:
     # The user may have pasted a path with a line number, such as `a.py:30`. The diff shows the whole file anyway.
     paths = [turn_names.existing_path(context.directory, path) or path for path in paths]
@@ -75,7 +75,7 @@ def _show_turn(
     others.mention()
 
 
-def in_other_repositories(work: Work, agent: str, number: int, *, stat: bool) -> OtherRepositories:
+def in_other_repositories(work: CheckoutChanges, agent: str, number: int, *, stat: bool) -> OtherRepositories:
     """Find the other repositories that the turn has changed, each with the `diff` command that shows those changes."""
     words = ["diff", agent]
     if stat:
@@ -83,7 +83,7 @@ def in_other_repositories(work: Work, agent: str, number: int, *, stat: bool) ->
     return OtherRepositories.of(work.store, agent, number, words)
 
 
-def text(work: Work, review: TurnReview, summary: TurnSummary, options: Sequence[str]) -> bytes:
+def text(work: CheckoutChanges, review: TurnReview, summary: TurnSummary, options: Sequence[str]) -> bytes:
     """Return the turn's patch. If the turn changed several checkouts, each gets a heading."""
     # `sides` has the old and new file versions for each patch. A part without any has nothing to show.
     parts = [part for part in summary.parts if part.sides]
@@ -95,7 +95,7 @@ def text(work: Work, review: TurnReview, summary: TurnSummary, options: Sequence
     )
 
 
-def _explain(context: Context, work: Work, agent: str, summary: TurnSummary, *, in_paths: bool) -> None:
+def _explain(context: Context, work: CheckoutChanges, agent: str, summary: TurnSummary, *, in_paths: bool) -> None:
     """Print notes after the patch: that it is empty, that it is from another worktree, and what it leaves out."""
     name = turn_access.label(agent, summary.turn.number)
     if not summary.parts:

@@ -1,6 +1,6 @@
 """Parse the operands ``PATH:LINE`` and ``PATH:FROM-TO`` of the commands `undo` and `turns`.
 
-A "turn" is all that an agent does for one prompt. A `Work` object has the uncommitted changes of one worktree.
+A "turn" is all that an agent does for one prompt. A `CheckoutChanges` object has the uncommitted changes of one worktree.
 """
 
 import glob
@@ -14,7 +14,7 @@ from synapse_git.base.errors import UsageError
 from synapse_git.base.files import open_file
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns import whereabouts
-from synapse_git.changes.uncommitted.checkout_work import Work, matches
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, matches
 from synapse_git.changes.undo.request import LineRange
 from synapse_git.cli.common import turn_names, work_access
 from synapse_git.cli.common.context import Context
@@ -24,7 +24,7 @@ _LINES = re.compile(r"([0-9]{1,9})(?:-([0-9]{1,9}))?")
 
 
 def parse(
-    context: Context, work: Work, operands: Sequence[str], changed: Sequence[str] | None = None
+    context: Context, work: CheckoutChanges, operands: Sequence[str], changed: Sequence[str] | None = None
 ) -> tuple[list[str], list[LineRange]]:
     """Return the pathspecs of all ``operands``, and the line ranges among the operands.
 
@@ -51,8 +51,8 @@ def parse(
 
 
 def parse_for_turns(
-    context: Context, work: Work, operands: Sequence[str], recorded: Sequence[Turn]
-) -> tuple[Work, list[str], list[LineRange]]:
+    context: Context, work: CheckoutChanges, operands: Sequence[str], recorded: Sequence[Turn]
+) -> tuple[CheckoutChanges, list[str], list[LineRange]]:
     """Parse ``operands`` like `parse`, when the turn has yet to be chosen from ``recorded``.
 
     Return the worktree that the line numbers refer to, followed by the results of `parse`. That is the current
@@ -76,7 +76,7 @@ def parse_for_turns(
     return work, *parse(context, work, operands, changed)
 
 
-def _as_range(context: Context, work: Work, operand: str, changed: Sequence[str]) -> LineRange | None:
+def _as_range(context: Context, work: CheckoutChanges, operand: str, changed: Sequence[str]) -> LineRange | None:
     """Parse ``operand`` as a line range. Return None if it is a plain path, or if its PATH part names no file."""
     path_and_lines = turn_names.split_place(operand)
     is_exclusion = re.match(r":(/?[!^]|\(.*exclude)", operand)
@@ -93,7 +93,7 @@ def _as_range(context: Context, work: Work, operand: str, changed: Sequence[str]
     return None
 
 
-def _checked_range(work: Work, operand: str, path: str, numbers: str) -> LineRange:
+def _checked_range(work: CheckoutChanges, operand: str, path: str, numbers: str) -> LineRange:
     first = last = 0
     if match := _LINES.fullmatch(numbers):
         first, last = int(match[1]), int(match[2] or match[1])
@@ -108,7 +108,7 @@ def _checked_range(work: Work, operand: str, path: str, numbers: str) -> LineRan
     return LineRange(path, first, last)
 
 
-def _count_lines(work: Work, path: str) -> int:
+def _count_lines(work: CheckoutChanges, path: str) -> int:
     try:
         with open_file(work.tree.full(path)) as file:
             return sum(1 for _ in file)

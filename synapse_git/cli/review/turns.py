@@ -15,7 +15,7 @@ from synapse_git.base.errors import UsageError
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.review import TurnReview, TurnSummary
 from synapse_git.changes.turns.undone import Extent, UndoneTurns
-from synapse_git.changes.uncommitted.checkout_work import Work, is_called
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, is_called
 from synapse_git.cli.common import output, turn_names, work_access
 from synapse_git.cli.common.command import complete_files, text
 from synapse_git.cli.common.command_lines import CommandLine
@@ -128,7 +128,9 @@ def turns(context: Context, agent: str | None, paths: tuple[str, ...], limit: in
         output.result("No turn is on record in this repository.")
 
 
-def _find(context: Context, work: Work, agent: str | None, paths: tuple[str, ...], limit: int | None) -> _Listing:
+def _find(
+    context: Context, work: CheckoutChanges, agent: str | None, paths: tuple[str, ...], limit: int | None
+) -> _Listing:
     """Find the last ``limit`` turns that match ``agent`` and ``paths``, or all if ``limit`` is None.
 
     Raises: UsageError.
@@ -143,7 +145,7 @@ def _find(context: Context, work: Work, agent: str | None, paths: tuple[str, ...
     return _Listing(rows, agent, paths, earlier, all_agents)
 
 
-def _default_agent(context: Context, work: Work) -> str | None:
+def _default_agent(context: Context, work: CheckoutChanges) -> str | None:
     """Return the agent session in which the user has entered this command, if that session has turns."""
     if work_access.acting_agent(context):
         return None
@@ -152,7 +154,7 @@ def _default_agent(context: Context, work: Work) -> str | None:
 
 
 def _select(
-    context: Context, work: Work, agent: str | None, paths: Sequence[str], limit: int | None
+    context: Context, work: CheckoutChanges, agent: str | None, paths: Sequence[str], limit: int | None
 ) -> tuple[list[Turn], int]:
     """Return the turns to list, and the number of earlier ones."""
     if not agent and not paths:
@@ -165,7 +167,7 @@ def _select(
 
 
 def _resolve_operands(
-    context: Context, work: Work, agent: str | None, paths: tuple[str, ...]
+    context: Context, work: CheckoutChanges, agent: str | None, paths: tuple[str, ...]
 ) -> tuple[str | None, tuple[str, ...]]:
     """Decide which operand is the agent and which are paths. Raises: UsageError.
 
@@ -185,7 +187,9 @@ def _exists(context: Context, place: str) -> bool:
     return bool(turn_names.existing_path(context.directory, place))
 
 
-def _turns_that_changed(context: Context, work: Work, recorded: Sequence[Turn], paths: Sequence[str]) -> list[Turn]:
+def _turns_that_changed(
+    context: Context, work: CheckoutChanges, recorded: Sequence[Turn], paths: Sequence[str]
+) -> list[Turn]:
     """Return the turns among ``recorded`` that changed ``paths``, which may have line numbers such as ``a.py:30``."""
     work_access.refresh_for_reading(context, work)
     target_work, pathspecs, ranges = line_ranges.parse_for_turns(context, work, paths, recorded)
@@ -204,7 +208,7 @@ def _turns_that_changed(context: Context, work: Work, recorded: Sequence[Turn], 
     return matching
 
 
-def _rows(work: Work, summaries: Sequence[TurnSummary], agent: str | None) -> list[_TurnRow]:
+def _rows(work: CheckoutChanges, summaries: Sequence[TurnSummary], agent: str | None) -> list[_TurnRow]:
     """Build a row for each of ``summaries``, which are oldest first.
 
     ``agent`` is the name from the command line, which may be a subagent's name.

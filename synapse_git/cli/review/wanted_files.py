@@ -5,7 +5,7 @@ from typing import Any
 
 from synapse_git.agents import agent_names
 from synapse_git.base import read_access, repo_paths
-from synapse_git.changes.uncommitted.checkout_work import Work, matches
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, matches
 from synapse_git.cli.common import output, work_access
 from synapse_git.cli.common.context import Context
 from synapse_git.repo import git
@@ -27,7 +27,7 @@ class WantedFiles:
     def __init__(
         self,
         context: Context,
-        work: Work,
+        work: CheckoutChanges,
         paths: Sequence[str],
         *,
         among: Sequence[str] | None = None,

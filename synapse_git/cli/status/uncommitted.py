@@ -17,7 +17,7 @@ from synapse_git.cli.common import output
 from synapse_git.cli.common.context import Context
 from synapse_git.client import hub_client
 from synapse_git.history.storage import location
-from synapse_git.protocol.overview import Agent, OverviewRow, Work
+from synapse_git.protocol.overview import Agent, ChangeTotals, OverviewRow
 from synapse_git.protocol.status import Listed
 from synapse_git.repo import checkout, unused_worktrees
 from synapse_git.views import side_by_side
@@ -109,7 +109,7 @@ def _with_users_files(row: OverviewRow, root: str, file_count: int | None) -> Ov
     # agents, under the name "you".
     agents = [agent for agent in row.agents if agent.name != "you"]
     if file_count:
-        agents.append(Agent(name="you", work=Work(file_count)))
+        agents.append(Agent(name="you", work=ChangeTotals(file_count)))
     is_dormant = not agents and unused_worktrees.is_unused(checkout.at(root))
     return structs.replace(row, agents=agents, dormant=is_dormant, slow=file_count is None)
 

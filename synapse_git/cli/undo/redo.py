@@ -14,7 +14,7 @@ import click
 
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.errors import EXIT_REFUSED
-from synapse_git.changes.uncommitted.checkout_work import Work, matches
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, matches
 from synapse_git.changes.undo.request import UndoRequest
 from synapse_git.changes.undo_stack import reasons, standing_undos
 from synapse_git.changes.undo_stack.redo_request import Blocked, Redone
@@ -83,7 +83,7 @@ def redo(
 
 
 def _carry_out(
-    context: Context, work: Work, undos: Sequence[StandingUndo], operands: Operands, *, dry_run: bool
+    context: Context, work: CheckoutChanges, undos: Sequence[StandingUndo], operands: Operands, *, dry_run: bool
 ) -> int:
     """Reverse the chosen undos one by one, and stop at the first that is refused. Return the exit status.
 
@@ -106,7 +106,7 @@ def _carry_out(
 
 def _reverse(
     context: Context,
-    work: Work,
+    work: CheckoutChanges,
     undo: StandingUndo,
     wanted: Sequence[int],
     choice: RedoChoice,
@@ -233,7 +233,7 @@ def _document(undo: StandingUndo, answer: Mapping[str, Any], *, dry_run: bool) -
     return document
 
 
-def _print(context: Context, work: Work, subject: str, redone: Redone, *, dry_run: bool) -> None:
+def _print(context: Context, work: CheckoutChanges, subject: str, redone: Redone, *, dry_run: bool) -> None:
     rows = []
     for path in redone.paths:
         if dry_run or os.path.lexists(work.tree.full(path)):
@@ -250,7 +250,7 @@ def _print(context: Context, work: Work, subject: str, redone: Redone, *, dry_ru
         output.result(f"What was staged before the undo is not staged now. To stage it: {_git_add(work, unstaged)}")
 
 
-def _git_add(work: Work, paths: Sequence[str]) -> str:
+def _git_add(work: CheckoutChanges, paths: Sequence[str]) -> str:
     words = ["git"]
     root = work_access.typed_path(work.tree.root)
     if root != os.curdir:
@@ -260,7 +260,9 @@ def _git_add(work: Work, paths: Sequence[str]) -> str:
     return " ".join([*words, "add", "--", *map(texts.shell, paths)])
 
 
-def _refusal(context: Context, work: Work, undo: StandingUndo, redone: Redone, typed: CommandLine) -> list[str]:
+def _refusal(
+    context: Context, work: CheckoutChanges, undo: StandingUndo, redone: Redone, typed: CommandLine
+) -> list[str]:
     """Return the lines that explain why no file was redone, and what to try next."""
     subject = redo_choice.subject(context, work, undo)
     if not redone.blocked:
@@ -284,7 +286,7 @@ def _refusal(context: Context, work: Work, undo: StandingUndo, redone: Redone, t
 
 
 def _about_turns_in_the_way(
-    context: Context, work: Work, undo: StandingUndo, redone: Redone, typed: CommandLine
+    context: Context, work: CheckoutChanges, undo: StandingUndo, redone: Redone, typed: CommandLine
 ) -> list[str]:
     """Return lines that name the later turns which block the redo, and say how to undo those turns first."""
     asked = UndoRequest("", work_access.acting_agent(context), dry_run="--dry-run" in typed.words)
@@ -298,7 +300,7 @@ def _about_turns_in_the_way(
     return lines
 
 
-def _has_edited_deleted_or_renamed_file(work: Work, undo: StandingUndo) -> bool:
+def _has_edited_deleted_or_renamed_file(work: CheckoutChanges, undo: StandingUndo) -> bool:
     """Return true if the redo deletes or renames files, and a file that it deletes or creates has changed since."""
     before_undo = [versions.before(work.store, work.tree.root, stored) for stored in undo.entries]
     # `copy` is the file before the undo, and `left` is the file right after it. The mode 0 means that there was no

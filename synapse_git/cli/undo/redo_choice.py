@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from synapse_git.agents import agent_names
 from synapse_git.base import texts
-from synapse_git.changes.uncommitted.checkout_work import Work, matches
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, matches
 from synapse_git.changes.undo_stack import next_turn, reasons, standing_undos
 from synapse_git.changes.undo_stack.standing_undos import StandingUndo
 from synapse_git.cli.common import output, turn_names, work_access
@@ -36,7 +36,7 @@ class RedoChoice(NamedTuple):
 
 
 def choose(
-    context: Context, work: Work, undos: Sequence[StandingUndo], operands: Operands, typed: CommandLine
+    context: Context, work: CheckoutChanges, undos: Sequence[StandingUndo], operands: Operands, typed: CommandLine
 ) -> RedoChoice:
     """Choose from ``undos``, which are newest first. ``operands.writer`` may be an undo's ID. Raises: Declined."""
     changed = [*undo.paths for undo in undos]
@@ -55,7 +55,7 @@ def choose(
     return RedoChoice(chosen, [undo for undo in undos if undo not in chosen], pathspecs)
 
 
-def _without_lines(context: Context, work: Work, operand: str, changed: Sequence[str]) -> str:
+def _without_lines(context: Context, work: CheckoutChanges, operand: str, changed: Sequence[str]) -> str:
     """Strip the line numbers from an operand such as ``a.py:30``, if that leaves a path in ``changed``."""
     readings = turn_names.split_place(operand)
     if readings and not operand.startswith(":"):
@@ -66,7 +66,7 @@ def _without_lines(context: Context, work: Work, operand: str, changed: Sequence
 
 
 def _by_name(
-    context: Context, work: Work, undos: Sequence[StandingUndo], operands: Operands, typed: CommandLine
+    context: Context, work: CheckoutChanges, undos: Sequence[StandingUndo], operands: Operands, typed: CommandLine
 ) -> list[StandingUndo]:
     """Select undos by ID, by writer or by turn number. If none of these is given, select the newest undo."""
     name = operands.writer
@@ -107,7 +107,7 @@ def _newest_of_each_turn(undos: Sequence[StandingUndo], named: turn_names.TurnNa
     return chosen
 
 
-def _newest(context: Context, work: Work, undos: Sequence[StandingUndo], typed: CommandLine) -> StandingUndo:
+def _newest(context: Context, work: CheckoutChanges, undos: Sequence[StandingUndo], typed: CommandLine) -> StandingUndo:
     """Return the undo that a bare `redo` reverses. For an agent, only its own undos count. Raises: Declined."""
     actor, session = work_access.acting_agent(context), work_access.meant_session(context)
     if session and not actor:
@@ -124,7 +124,7 @@ def _newest(context: Context, work: Work, undos: Sequence[StandingUndo], typed: 
     return _unless_outdated(context, work, own[0], typed)
 
 
-def _unless_outdated(context: Context, work: Work, undo: StandingUndo, typed: CommandLine) -> StandingUndo:
+def _unless_outdated(context: Context, work: CheckoutChanges, undo: StandingUndo, typed: CommandLine) -> StandingUndo:
     """Return ``undo``. Raise Declined if the branch was switched since, or a later turn has changed files."""
     if why := standing_undos.why_outdated(work.store, undo):
         raise Declined(
@@ -146,7 +146,9 @@ def _is_meant_in(context: Context, session: str, undo: StandingUndo) -> bool:
     return agent_names.related(session, undo.writer)
 
 
-def _of_session(context: Context, work: Work, undos: Sequence[StandingUndo], actor: str) -> list[StandingUndo]:
+def _of_session(
+    context: Context, work: CheckoutChanges, undos: Sequence[StandingUndo], actor: str
+) -> list[StandingUndo]:
     """Return the undos that ``actor`` ran in its current session. An earlier session may have had the same name."""
     session = next_turn.session_id(work.store, actor, context.hub)
     starts = [turn.start for turn in turns.of(work.store, actor) if turn.session == session]
@@ -154,7 +156,7 @@ def _of_session(context: Context, work: Work, undos: Sequence[StandingUndo], act
     return [undo for undo in undos if undo.actor and agent_names.related(undo.actor, actor) and undo.at >= began]
 
 
-def subject(context: Context, work: Work, undo: StandingUndo) -> str:
+def subject(context: Context, work: CheckoutChanges, undo: StandingUndo) -> str:
     """Describe the changes that an undo removed, quoting the prompts of their turns."""
     if undone := [turn for turn in turns.of(work.store, undo.writer) if turn.number in undo.touched_turns]:
         quoted = reasons.all_quoted(undone, undo.writer)

@@ -19,7 +19,7 @@ from synapse_git.base import texts
 from synapse_git.base.errors import EXIT_REFUSED, CheckoutError, UsageError
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns import whereabouts
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.undo.request import UndoRequest, UndoResult
 from synapse_git.changes.undo_stack import next_turn, reasons, ways_on
 from synapse_git.cli.common import output, pager, turn_access, turn_names, work_access
@@ -66,7 +66,7 @@ class _Target(NamedTuple):
     ``other_roots`` has the other checkouts in which the chosen turns have changed files.
     """
 
-    work: Work
+    work: CheckoutChanges
     request: UndoRequest
     other_roots: Sequence[str] = ()
     other_repositories: OtherRepositories = OtherRepositories()
@@ -141,7 +141,7 @@ def undo(context: Context, writer: str | None, paths: tuple[str, ...], **options
 
 
 def _parse_arguments(
-    context: Context, work: Work, writer: str | None, paths: Sequence[str], options: dict[str, Any]
+    context: Context, work: CheckoutChanges, writer: str | None, paths: Sequence[str], options: dict[str, Any]
 ) -> _Arguments:
     """Parse and check the operands and options. Raises: UsageError."""
     operands = turn_access.split_operands(context, work, writer, paths, options.pop("turn_words"))
@@ -175,7 +175,7 @@ def _parse_arguments(
     )
 
 
-def _carry_out(context: Context, work: Work, arguments: _Arguments) -> int:
+def _carry_out(context: Context, work: CheckoutChanges, arguments: _Arguments) -> int:
     """Run the undo, print the result, and return the exit status. Raises: Declined, SynapseError."""
     request, passes_an_answer = arguments.request, False
     work_access.check_outside_sandbox(context, work, _command_line(context, request, arguments.paths))
@@ -232,7 +232,7 @@ def _exit_status(outcome: UndoResult, arguments: _Arguments) -> int:
 # ---- checks of the arguments ----
 
 
-def _check_not_a_file(context: Context, work: Work, request: UndoRequest, paths: Sequence[str]) -> None:
+def _check_not_a_file(context: Context, work: CheckoutChanges, request: UndoRequest, paths: Sequence[str]) -> None:
     """Raise UsageError if the operand for the writer is really a path, as in ``undo a.py``."""
     word = request.writer
     exists = turn_names.existing_path(context.directory, word)
@@ -244,7 +244,7 @@ def _check_not_a_file(context: Context, work: Work, request: UndoRequest, paths:
         raise UsageError(f"{texts.safe(word)} is a path, not a writer. Put it after --: {command}")
 
 
-def _check_own_session(context: Context, work: Work, request: UndoRequest, paths: Sequence[str]) -> None:
+def _check_own_session(context: Context, work: CheckoutChanges, request: UndoRequest, paths: Sequence[str]) -> None:
     """Raise Refused if an agent has named a turn of an earlier session by its number alone.
 
     Turn numbers continue from an earlier session that had the same name, but an agent counts its own turns from 1. So
@@ -271,7 +271,7 @@ def _turn_numbers(request: UndoRequest) -> Sequence[int | None]:
     return request.turns or [request.turn or request.since or None]
 
 
-def _target_for_writer(context: Context, work: Work, request: UndoRequest, typed: CommandLine) -> _Target:
+def _target_for_writer(context: Context, work: CheckoutChanges, request: UndoRequest, typed: CommandLine) -> _Target:
     """Find the worktree and the paths for undoing all uncommitted changes of the request's writer."""
     work = work_access.where_lines_are(context, work, [request.writer], typed)
     work_access.check_known(context, work, request.writer)
@@ -279,7 +279,7 @@ def _target_for_writer(context: Context, work: Work, request: UndoRequest, typed
     return _Target(work, request._replace(pathspecs=pathspecs, lines=ranges))
 
 
-def _target_for_turns(context: Context, work: Work, request: UndoRequest, typed: CommandLine) -> _Target:
+def _target_for_turns(context: Context, work: CheckoutChanges, request: UndoRequest, typed: CommandLine) -> _Target:
     """Find the worktree and the paths for undoing the request's turns."""
     agent = request.writer
     named_turns = [turn_review.find(work.store, agent, number) for number in _turn_numbers(request)]

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns import whereabouts
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.undo.request import UndoRequest, UndoResult
 from synapse_git.changes.undo_stack import next_turn, reasons, ways_on
 from synapse_git.changes.undo_stack.turn_states import TurnStates
@@ -52,7 +52,7 @@ class UndoAdvice(NamedTuple):
     """
 
     context: Context
-    work: Work
+    work: CheckoutChanges
     asked: UndoRequest
 
     def after(self, outcome: UndoResult) -> list[str]:

@@ -11,7 +11,7 @@ from contextlib import closing
 from synapse_git.base import texts
 from synapse_git.base.errors import UsageError
 from synapse_git.changes.turns import review as turn_review
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.undo.request import UndoRequest
 from synapse_git.changes.undo_stack import absence, next_turn, place_turns, reasons
 from synapse_git.changes.undo_stack.next_turn import NextTurn, StopReason
@@ -27,7 +27,7 @@ from synapse_git.history.storage import makers, turns
 from synapse_git.history.storage.turns import Turn
 
 
-def choose(context: Context, work: Work, request: UndoRequest, paths: Sequence[str]) -> NextTurn:
+def choose(context: Context, work: CheckoutChanges, request: UndoRequest, paths: Sequence[str]) -> NextTurn:
     """Find the turn that a bare `undo` reverts.
 
     ``request`` has the caller's options, and a writer if the caller named one.
@@ -76,7 +76,7 @@ def choose(context: Context, work: Work, request: UndoRequest, paths: Sequence[s
     return step
 
 
-def passes_an_answer(work: Work, step: NextTurn) -> bool:
+def passes_an_answer(work: CheckoutChanges, step: NextTurn) -> bool:
     """Return true if ``step`` skips the agent's last turn, in which the agent only replied and changed nothing.
 
     The user may then have meant that last turn. If the last turn made a commit, or ran an undo or a redo, it is clear
@@ -91,7 +91,7 @@ def passes_an_answer(work: Work, step: NextTurn) -> bool:
     return not any(maker.agent == last.agent for maker in makers.commits_since(work.store, last.start).values())
 
 
-def _preferring_here(work: Work, found: Sequence[Turn]) -> list[Turn]:
+def _preferring_here(work: CheckoutChanges, found: Sequence[Turn]) -> list[Turn]:
     """Return the turns that changed files in the current worktree, or all of ``found`` if none did.
 
     Another agent may have changed the same path in its own worktree.

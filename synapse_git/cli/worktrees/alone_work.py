@@ -12,7 +12,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.changes.commit import adjustments, doubtful_changes, order
 from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.turns import whereabouts
-from synapse_git.changes.uncommitted.checkout_work import Work, names_of, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, names_of, written_by
 from synapse_git.cli.common import output, work_access, writer_notes
 from synapse_git.cli.common.context import Context
 from synapse_git.cli.common.own_writer import apply_viewpoint, own_writers
@@ -38,7 +38,7 @@ class Tested(NamedTuple):
         return [*self.names, *self.earlier]
 
 
-def choose(context: Context, work: Work, writers: Sequence[str], *, clean: bool) -> Tested:
+def choose(context: Context, work: CheckoutChanges, writers: Sequence[str], *, clean: bool) -> Tested:
     """Choose the writers to test, and make ``work`` attribute to them everything that their commits would include.
 
     If no ``writers`` are named, an agent tests the tree that its own commit would produce. That tree includes the
@@ -66,7 +66,7 @@ def choose(context: Context, work: Work, writers: Sequence[str], *, clean: bool)
     return tested
 
 
-def notes(context: Context, work: Work, layers: Sequence[Layer], tested: Tested) -> Iterator[str]:
+def notes(context: Context, work: CheckoutChanges, layers: Sequence[Layer], tested: Tested) -> Iterator[str]:
     """Yield a note for each way in which the copy may differ from what the caller expects. Raises: CheckoutError."""
     names = tested.writers
     chosen = written_by(*names)

@@ -4,10 +4,10 @@ import stat
 
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import file_merge, index, line_ends
-from synapse_git.changes.uncommitted.checkout_work import FileWork, Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, FileWork
 
 
-def content_on(commit: str, work: Work, file: FileWork, content: bytes | None) -> bytes | None:
+def content_on(commit: str, work: CheckoutChanges, file: FileWork, content: bytes | None) -> bytes | None:
     """Merge ``content``, a changed version of ``file``, with the file's version in ``commit``, and return the result.
 
     ``content`` and the result are in working-tree form. Return None if the two changes conflict. Anything other than

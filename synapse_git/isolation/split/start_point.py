@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from synapse_git.base import texts
 from synapse_git.changes.commit import committing as commit
 from synapse_git.changes.plumbing import index
-from synapse_git.changes.uncommitted.checkout_work import Work, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, written_by
 from synapse_git.isolation.alone import own_changes
 from synapse_git.isolation.split import rebased_changes
 from synapse_git.isolation.split.moving import Obstacle
@@ -17,7 +17,7 @@ from synapse_git.repo import bases, checkout, refs
 from synapse_git.repo.branch_refs import LOCAL
 
 
-def obstacles(work: Work, writer: str, start: str, shown: str) -> Iterator[Obstacle]:
+def obstacles(work: CheckoutChanges, writer: str, start: str, shown: str) -> Iterator[Obstacle]:
     """Yield the files in which the changes of ``writer``, an agent or the user, conflict with the commit ``start``.
 
     ``shown`` is the name by which the user has given that commit. Raises: CheckoutError.

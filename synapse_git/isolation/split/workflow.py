@@ -19,7 +19,7 @@ from synapse_git.changes.commit import adjustments, committing
 from synapse_git.changes.commit import planning as commit_plan
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.separability import unchecked
-from synapse_git.changes.uncommitted.checkout_work import Work, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, written_by
 from synapse_git.changes.undo import planning as undo_plan
 from synapse_git.changes.undo import request as undo_request
 from synapse_git.client.caller import Caller
@@ -96,7 +96,7 @@ class Split:
     """
 
     caller: Caller
-    work: Work
+    work: CheckoutChanges
     request: SplitRequest
     registry: WorktreeRegistry
     say: Callable[[str], None]

@@ -6,7 +6,7 @@ agree on which of the two it is.
 
 import pytest
 
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.history.lines import extensions, line_owners
 from synapse_git.history.lines.writers import Writer
 from synapse_hub.guard.calls.intent import edit_preview
@@ -158,7 +158,7 @@ def test_undoing_an_extension_restores_the_first_writers_text(box, name, commits
     if commits:
         repo.synapse("commit", "-m", "x", "--of", "ana")
         repo.record("you")
-        assert repo.with_recorder(lambda recorder: Work.of(recorder).file("m.py").owners) == {BEN}
+        assert repo.with_recorder(lambda recorder: CheckoutChanges.of(recorder).file("m.py").owners) == {BEN}
     assert not repo.undo("ben").left
     assert repo.read("m.py") == first
     if not commits:

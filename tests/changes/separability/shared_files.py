@@ -1,7 +1,7 @@
 """Record files that several writers have changed, and plan the commit of one writer."""
 
 from synapse_git.changes.commit import planning as commit_plan
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from tests.changes.recorded import Recorded, numbered
 
 
@@ -36,7 +36,9 @@ def written(box, files):
 
 def plan(repo, writer):
     """Return the plan for committing only the changes of ``writer``."""
-    return repo.with_recorder(lambda recorder: commit_plan.plan(Work.of(recorder), commit_plan.CommitSpec([writer])))
+    return repo.with_recorder(
+        lambda recorder: commit_plan.plan(CheckoutChanges.of(recorder), commit_plan.CommitSpec([writer]))
+    )
 
 
 def appended(box, writers, end="\n"):

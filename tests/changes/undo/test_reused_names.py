@@ -4,7 +4,7 @@ from collections import Counter
 
 import pytest
 
-from synapse_git.changes.uncommitted.checkout_work import Work, names_of
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, names_of
 from tests.changes.recorded import Recorded, numbered
 from tests.changes.undo.watched import Watched
 from tests.faults.scale import variants
@@ -155,7 +155,9 @@ def changed_lines(repo, writer):
 
 
 def owners_by_path(repo):
-    return repo.with_recorder(lambda recorder: {file.path: names_of(file.owners) for file in Work.of(recorder).files()})
+    return repo.with_recorder(
+        lambda recorder: {file.path: names_of(file.owners) for file in CheckoutChanges.of(recorder).files()}
+    )
 
 
 @pytest.mark.parametrize("reuse", REUSES)

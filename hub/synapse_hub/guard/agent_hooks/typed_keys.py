@@ -15,7 +15,7 @@ from synapse_git.base import polling
 from synapse_git.base.bounded import trim
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.turns import review
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.undo_stack import next_turn, standing_undos
 from synapse_git.changes.undo_stack.turn_states import TurnState, TurnStates
 from synapse_git.history.storage import turns, unrecorded_calls
@@ -152,7 +152,7 @@ class TypedKeys:
         """Return true if a turn without edits comes after the turn that a plain `undo` would take back."""
         watched = self._work.checkout(home)
         with watched.locked():
-            work = Work.of(watched.recorder)
+            work = CheckoutChanges.of(watched.recorder)
             recorded = turns.of(work.store, agent)
             with closing(TurnStates(work)) as states:
                 undoable = next_turn.newest_undoable(work.store, states, recorded, "", self._env)

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from synapse_git.base import repo_paths, texts
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.uncommitted import separation
-from synapse_git.changes.uncommitted.checkout_work import FileWork, Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, FileWork
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.repo.checkout import Checkout
@@ -32,7 +32,7 @@ def describe(ctx: CheckContext, here: Checkout, commit: Commit, env: Mapping[str
     paths = [file.path for file in commit.files if file.doubtful or PERSON in file.owners]
     if not paths:
         return ""
-    work = Work.of(ctx.work.checkout(here).recorder)
+    work = CheckoutChanges.of(ctx.work.checkout(here).recorder)
     corrected: dict[str, list[int]] = {}
     doubtful: dict[str, list[int]] = {file.path: [] for file in commit.files if file.doubtful}
     for path, entry in index_entries.read(here.root, paths, env).items():
@@ -50,7 +50,7 @@ def describe(ctx: CheckContext, here: Checkout, commit: Commit, env: Mapping[str
     return ", and ".join(parts)
 
 
-def _staged_lines(work: Work, file: FileWork | None, blob: str) -> Iterator[tuple[int, Line]]:
+def _staged_lines(work: CheckoutChanges, file: FileWork | None, blob: str) -> Iterator[tuple[int, Line]]:
     """Yield ``(line number, line)`` for each line of the staged ``blob`` that the edit history has on record."""
     if file is None or not file.owned.lines:
         return

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from synapse_git.agents import prompt_secrets
 from synapse_git.base import files, repo_paths, secret_text
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.history.lines import line_matching
 from synapse_git.history.lines.writers import Writer, Writers
 from synapse_git.history.storage import selection
@@ -35,7 +35,7 @@ class _Source(NamedTuple):
 class SecretSources:
     """The sources in all worktrees of ``work``'s repository. ``env`` locates the hub's state directory."""
 
-    def __init__(self, work: Work, env: Mapping[str, str]) -> None:
+    def __init__(self, work: CheckoutChanges, env: Mapping[str, str]) -> None:
         self._work = work
         self._env = env
 

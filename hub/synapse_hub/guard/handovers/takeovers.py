@@ -15,7 +15,7 @@ from synapse_git.base import repo_paths, texts
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.changes.turns import whereabouts
 from synapse_git.changes.uncommitted.adoption import TakenOver
-from synapse_git.changes.uncommitted.checkout_work import Work, is_called, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, is_called, written_by
 from synapse_git.history.storage import activity, makers, turn_ends
 from synapse_git.history.storage.store import Store
 from synapse_git.repo import guard_settings
@@ -93,7 +93,7 @@ class Takeovers:
     def _open_requests(self, here: Checkout, name: str, requests: Sequence[str]) -> list[str]:
         watched = self._histories.of(here).checkout(here)
         with watched.locked():
-            return open_requests.still_open(Work.of(watched.recorder), name, requests)
+            return open_requests.still_open(CheckoutChanges.of(watched.recorder), name, requests)
 
     def _stashed(self, here: Checkout, name: str) -> list[str]:
         """Return the files for which the stash has changes of the predecessor."""

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from synapse_git.agents.actor import Actor
 from synapse_git.agents.agent_names import session_of
-from synapse_git.changes.uncommitted.checkout_work import Work, is_called
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, is_called
 from synapse_git.history.lines.writers import Writer
 from synapse_git.history.recording import relabel
 from synapse_git.history.storage import turns
@@ -62,7 +62,7 @@ def mark(
         givers_paths = {path for path, state in states.items() if any(map(passes, state.ownership.owners))}
         paths = set(filter(in_scope, givers_paths))
         if paths and paths != givers_paths:
-            paths |= givers_paths & _other_names(Work.of(recorder), paths)
+            paths |= givers_paths & _other_names(CheckoutChanges.of(recorder), paths)
         relabel.files(recorder.store, recorder.id, paths, marked)
         # Also mark the giver's lines in the earlier versions of files that agents have since changed.
         recent = recorder.store.entries_naming(giver, _began(sessions, giver), math.inf)
@@ -135,7 +135,7 @@ def _is_givers(writer: Writer, giver: str, successor: str) -> bool:
     return len(others) < len(writer.agents) and all(is_called(agent, successor) for agent in others)
 
 
-def _other_names(work: Work, paths: Collection[str]) -> set[str]:
+def _other_names(work: CheckoutChanges, paths: Collection[str]) -> set[str]:
     """Return the old and the new name of each renamed file that has either name in ``paths``.
 
     Both must be passed together, because half of a rename cannot be committed.

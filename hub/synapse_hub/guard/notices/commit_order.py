@@ -7,7 +7,7 @@ told later what became of his request.
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths, texts
-from synapse_git.changes.uncommitted.checkout_work import Work, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, written_by
 from synapse_git.client.commit_requests import CommitRequest
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
@@ -22,7 +22,7 @@ def add_notices(services: Services, sessions: Sessions, work_owners: WorkOwners,
     requests = services.waiters.commits.in_checkout(here.root)
     if not requests:
         return
-    work = Work.of(work_owners.checkout(here).recorder)
+    work = CheckoutChanges.of(work_owners.checkout(here).recorder)
     work.set_viewpoint(sessions.viewpoint(agent))
     own_request = requests.pop(agent, None)
     # `process` is the command that waits for the commit, or '' if none does.
@@ -46,7 +46,12 @@ def add_notices(services: Services, sessions: Sessions, work_owners: WorkOwners,
 
 
 def _report_own_request(
-    services: Services, notices: Notices, work_owners: WorkOwners, work: Work, request: CommitRequest, here: Checkout
+    services: Services,
+    notices: Notices,
+    work_owners: WorkOwners,
+    work: CheckoutChanges,
+    request: CommitRequest,
+    here: Checkout,
 ) -> None:
     """Tell the agent the outcome of its own request, and end the request, unless it still has to wait.
 
@@ -71,7 +76,7 @@ def _report_own_request(
     services.waiters.commits.end(here.root, request.agent, {})
 
 
-def _about_uncertain_lines(work: Work, agent: str, request: CommitRequest) -> str:
+def _about_uncertain_lines(work: CheckoutChanges, agent: str, request: CommitRequest) -> str:
     """Return advice if the request waits for lines whose writer may be this agent or another. Otherwise return ''.
 
     The agent's commit would leave such lines out, and so would not end the wait.

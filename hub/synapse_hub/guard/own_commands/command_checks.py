@@ -12,7 +12,7 @@ from synapse_git.agents import agent_names
 from synapse_git.agents.rights import Relation
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.changes.uncommitted.adoption import AdoptRequest
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.undo.held_lines import Targets
 from synapse_git.changes.undo.request import UndoRequest
 from synapse_git.history.lines.writers import Writer
@@ -59,7 +59,7 @@ class CommandChecks:
         """Check that the agent's ``command`` may remove the user's lines from ``files``."""
         self._enforce(agent, command, [NamedWork("undo", Place(here.root), PERSON, tuple(files))])
 
-    def check_undo(self, here: Checkout, request: UndoRequest, work: Work, targets: Targets) -> None:
+    def check_undo(self, here: Checkout, request: UndoRequest, work: CheckoutChanges, targets: Targets) -> None:
         """Check that the agent may undo the lines that the planned writes (``targets``) would take away."""
         # `actor` is the agent that asks for the undo. It is '' if the user asks, who needs no permission.
         if not request.actor:
@@ -71,7 +71,7 @@ class CommandChecks:
             facts.append(NamedWork("undo", Place(here.root), Owner(Relation.DOUBTFUL), tuple(sorted(targets))))
         self._enforce(request.actor, "undo", facts, is_dry_run=request.dry_run)
 
-    def check_redo(self, here: Checkout, request: UndoRequest, work: Work, targets: Targets) -> None:
+    def check_redo(self, here: Checkout, request: UndoRequest, work: CheckoutChanges, targets: Targets) -> None:
         """Check that the agent may reverse the undo of the changes of ``request.writer``."""
         if request.actor:
             passed = passed_work.taken_by_redo(self._claims.lines, here, request, work, targets)

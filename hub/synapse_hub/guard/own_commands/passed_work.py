@@ -10,7 +10,7 @@ Nothing here contacts another hub, so this code may run while the checkout is lo
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
-from synapse_git.changes.uncommitted.checkout_work import FileWork, Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, FileWork
 from synapse_git.changes.uncommitted.relations import Viewpoint
 from synapse_git.changes.undo import held_lines
 from synapse_git.changes.undo.held_lines import Targets
@@ -26,7 +26,7 @@ _IsHurt = Callable[[FileWork, set[Writer]], bool]
 
 
 def taken_by_undo(
-    claims: LineClaims, here: Checkout, request: UndoRequest, work: Work, targets: Targets
+    claims: LineClaims, here: Checkout, request: UndoRequest, work: CheckoutChanges, targets: Targets
 ) -> BySuccessor:
     """Return, for each successor, the files in which the planned writes of an undo would remove its lines."""
 
@@ -40,7 +40,7 @@ def taken_by_undo(
 
 
 def taken_by_redo(
-    claims: LineClaims, here: Checkout, request: UndoRequest, work: Work, targets: Targets
+    claims: LineClaims, here: Checkout, request: UndoRequest, work: CheckoutChanges, targets: Targets
 ) -> BySuccessor:
     """Return, for each successor, the files in which reversing the undo of ``request.writer`` removes its lines."""
 

@@ -21,7 +21,7 @@ from synapse_git.history.lines.writers import YOU
 from synapse_git.merging import wording
 from synapse_git.protocol.conflict import Conflict
 from synapse_git.protocol.items import Item, Kind
-from synapse_git.protocol.overview import Agent, Ask, ChangedFile, ClaimRow, OverviewRow, PlaceConflict, Work
+from synapse_git.protocol.overview import Agent, Ask, ChangedFile, ChangeTotals, ClaimRow, OverviewRow, PlaceConflict
 from synapse_git.protocol.rows import Wait
 from synapse_git.protocol.worktrees import RunningWait
 from synapse_git.views import conflict_items, needs_you, other_sides, worktree_rows
@@ -308,8 +308,8 @@ def _wait(wait: RunningWait) -> Wait:
     return Wait(holder=wait.holder, paths=wait.paths, since=wait.since)
 
 
-def _work(summary: Summary) -> Work:
+def _work(summary: Summary) -> ChangeTotals:
     if not summary.files:
-        return Work()
+        return ChangeTotals()
     first = [ChangedFile(show(file.path), file.added, file.removed) for file in summary.files[:SHOWN_PATHS]]
-    return Work(len(summary.files), summary.added, summary.removed, summary.files[0].at, first)
+    return ChangeTotals(len(summary.files), summary.added, summary.removed, summary.files[0].at, first)

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.turns import review as turn_review
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.undo.request import UndoResult
 from synapse_git.changes.undo_stack import absence, next_turn, reasons, ways_on
 from synapse_git.changes.undo_stack.turn_states import TurnState, TurnStates
@@ -111,7 +111,7 @@ def _confirmation(target: UndoTarget, plan: UndoResult) -> tuple[ActionReply, Un
 
 
 def _explain_and_offer(
-    work: Work, target: UndoTarget, plan: UndoResult, attempt: Attempt
+    work: CheckoutChanges, target: UndoTarget, plan: UndoResult, attempt: Attempt
 ) -> tuple[ActionReply, list[UndoOption]]:
     """Explain why the undo did not run, and list the undos to offer. The first is the default answer."""
     request = target.request
@@ -146,7 +146,7 @@ def _warn_about_guessed_files(
     return reply, options
 
 
-def _offer_earlier_turn(work: Work, target: UndoTarget, turn: Turn, attempt: Attempt) -> UndoOption | None:
+def _offer_earlier_turn(work: CheckoutChanges, target: UndoTarget, turn: Turn, attempt: Attempt) -> UndoOption | None:
     """If ``turn`` changed no files, offer to undo the last turn that did. The user may have meant that turn."""
     with closing(TurnStates(work)) as states:
         if states.of(turn) is not TurnState.NO_CHANGES:

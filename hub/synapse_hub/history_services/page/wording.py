@@ -6,7 +6,7 @@ lines "at stake" are those that depend on the changes to be undone.
 
 from synapse_git.base import path_lists, repo_paths, row_lists, texts
 from synapse_git.changes.turns import review as turn_review
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.undo.request import UndoRequest, UndoResult
 from synapse_git.changes.undo_stack import reasons, ways_on
 from synapse_git.changes.undo_stack.ways_on import UndoOption, UndoOptions
@@ -19,7 +19,7 @@ _MAX_REASONS = 6
 _MAX_LINES_AT_STAKE = 12
 
 
-def result(work: Work, target: UndoTarget, request: UndoRequest, outcome: UndoResult) -> ActionReply:
+def result(work: CheckoutChanges, target: UndoTarget, request: UndoRequest, outcome: UndoResult) -> ActionReply:
     """Describe what an undo did.
 
     ``request`` is the request that ran. If the user has answered a question, it can differ from ``target.request``.
@@ -41,7 +41,7 @@ def result(work: Work, target: UndoTarget, request: UndoRequest, outcome: UndoRe
     return ActionReply("done", text, [*details, *_remarks(target, request, outcome)], redo=outcome.id)
 
 
-def refusal(work: Work, target: UndoTarget, plan: UndoResult, found: UndoOptions) -> ActionReply:
+def refusal(work: CheckoutChanges, target: UndoTarget, plan: UndoResult, found: UndoOptions) -> ActionReply:
     """Explain what is in the way of an undo, for a refusal or above a question."""
     request = target.request
     what = _name_changes(work, request, plan)
@@ -84,7 +84,7 @@ def tied_changes(plan: UndoResult) -> ActionReply:
     return ActionReply("refused", "This change is tied to another", [f"The undo would change {_places(plan)}."])
 
 
-def _name_changes(work: Work, request: UndoRequest, outcome: UndoResult) -> str:
+def _name_changes(work: CheckoutChanges, request: UndoRequest, outcome: UndoResult) -> str:
     """Return a phrase that names the changes: the turns that made them, or else their author."""
     if outcome.turns:
         turns = [turn_review.find(work.store, request.writer, number) for number in outcome.turns]

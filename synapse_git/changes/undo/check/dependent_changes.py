@@ -23,7 +23,7 @@ from synapse_git.changes.separability.cuts import DOUBTS, Cut, Dependency, Paths
 from synapse_git.changes.separability.divide import divide
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions, VersionRef
 from synapse_git.changes.uncommitted import separation
-from synapse_git.changes.uncommitted.checkout_work import FileWork, Work, names_of
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, FileWork, names_of
 from synapse_git.changes.uncommitted.separation import KeptLines
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.turn_choice import LATER, ChosenTurns
@@ -42,7 +42,7 @@ _SHOWN_LINES = 6
 class DependencyFinder:
     """Finds the changes that depend on one draft of an undo. Methods may raise `CheckoutError`."""
 
-    def __init__(self, work: Work, choice: Choice, draft: Draft) -> None:
+    def __init__(self, work: CheckoutChanges, choice: Choice, draft: Draft) -> None:
         self._work = work
         self._choice = choice
         self._draft = draft

@@ -14,7 +14,7 @@ from synapse_git.base import repo_paths, sqlite_files
 from synapse_git.changes.plumbing import filters, index
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions
 from synapse_git.changes.uncommitted import hidden_content
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.undo.choose.trails import Trail
 from synapse_git.changes.undo.model.drafts import Draft
 from synapse_git.changes.undo.model.steps import present_version
@@ -33,14 +33,14 @@ _HAS_LOG = "this database has changes in its log. Stop the program that uses it,
 _HIDES = "it has content that its clean filter keeps out of Git. To discard that too, add --force"
 
 
-def unconverted(work: Work, draft: Draft) -> Iterator[KeptChange]:
+def unconverted(work: CheckoutChanges, draft: Draft) -> Iterator[KeptChange]:
     """Report the files that have a Git filter which the hub does not run, or cannot run."""
     for path in filters.unconverted(work.tree.root, draft.steps):
         detail = _FAILING_FILTER if git_confinement.may_run_filters(work.tree.root) else _UNCONVERTED
         yield KeptChange(path, "filtered", detail=detail)
 
 
-def with_hidden_content(work: Work, draft: Draft) -> Iterator[KeptChange]:
+def with_hidden_content(work: CheckoutChanges, draft: Draft) -> Iterator[KeptChange]:
     """Report the files that would lose content which their clean filter keeps out of Git.
 
     Say a filter strips the outputs of a notebook. While only the outputs change, Git considers the file unchanged, and
@@ -52,7 +52,7 @@ def with_hidden_content(work: Work, draft: Draft) -> Iterator[KeptChange]:
         yield KeptChange(path, "filtered", detail=_HIDES)
 
 
-def open_databases(work: Work, draft: Draft) -> Iterator[KeptChange]:
+def open_databases(work: CheckoutChanges, draft: Draft) -> Iterator[KeptChange]:
     """Report the SQLite databases that have a non-empty log which the undo would leave in place.
 
     Restoring an earlier version of a database beside its current log would corrupt the database.
@@ -77,7 +77,7 @@ def older_than_the_changes(trails: Mapping[str, Trail], draft: Draft) -> Iterato
             yield KeptChange(path, "existed_before", detail=_EXISTED)
 
 
-def blocked(work: Work, draft: Draft) -> Iterator[KeptChange]:
+def blocked(work: CheckoutChanges, draft: Draft) -> Iterator[KeptChange]:
     """Report the files that cannot be written because a file that stays is in the way.
 
     For example, ``a/b`` cannot be written while ``a`` is a file, or while ``a/b`` is a directory with a file in it.
@@ -92,7 +92,7 @@ def blocked(work: Work, draft: Draft) -> Iterator[KeptChange]:
                 break
 
 
-def _files_in_the_way(work: Work, path: str, written: Collection[str]) -> Iterator[str]:
+def _files_in_the_way(work: CheckoutChanges, path: str, written: Collection[str]) -> Iterator[str]:
     """Yield the files that are, or will be, in place of a parent directory of ``path``, and then any files below it."""
     for above in filter(None, repo_paths.upwards(path.rpartition("/")[0])):
         full = work.tree.full(above)
@@ -106,7 +106,7 @@ def _files_in_the_way(work: Work, path: str, written: Collection[str]) -> Iterat
             yield repo_paths.from_bytes(os.fsencode(os.path.relpath(f"{folder}/{name}", work.tree.root)))
 
 
-def with_returning_markers(work: Work, draft: Draft) -> set[str]:
+def with_returning_markers(work: CheckoutChanges, draft: Draft) -> set[str]:
     """Return the paths that would get more marked conflicts than either HEAD or the file has now.
 
     That happens if the undone changes resolved a conflict. A `<<<<<<<` in a committed example does not count.
@@ -127,7 +127,7 @@ def with_returning_markers(work: Work, draft: Draft) -> set[str]:
     return paths
 
 
-def resolved(work: Work, with_markers: Collection[str]) -> Iterator[KeptChange]:
+def resolved(work: CheckoutChanges, with_markers: Collection[str]) -> Iterator[KeptChange]:
     """Report the paths among ``with_markers`` whose conflict has been resolved.
 
     A file that Git still lists as unmerged is not reported here. Such a file stops the undo before anything is written.

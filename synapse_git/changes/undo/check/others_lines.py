@@ -15,7 +15,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from functools import cache
 
-from synapse_git.changes.uncommitted.checkout_work import FileWork, Work, names_of
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, FileWork, names_of
 from synapse_git.changes.undo.model.drafts import Draft
 from synapse_git.changes.undo.model.steps import UndoStep
 from synapse_git.changes.undo.request import KeptChange, UndoRequest
@@ -25,7 +25,7 @@ from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.lines.writers import YOU, Writers
 
 
-def obstacles(work: Work, request: UndoRequest, draft: Draft) -> Iterator[KeptChange]:
+def obstacles(work: CheckoutChanges, request: UndoRequest, draft: Draft) -> Iterator[KeptChange]:
     """Yield an obstacle for each file that would lose a line of somebody else's.
 
     A line that the undo moves back to another file does not count as lost.
@@ -78,7 +78,7 @@ def _remaining_lines(draft: Draft) -> set[bytes]:
     return remaining
 
 
-def persons_paths(work: Work, request: UndoRequest, steps: Sequence[UndoStep]) -> list[str]:
+def persons_paths(work: CheckoutChanges, request: UndoRequest, steps: Sequence[UndoStep]) -> list[str]:
     """Return the paths from which ``steps`` would remove lines that are, or may be, the user's.
 
     Raises: CheckoutError.

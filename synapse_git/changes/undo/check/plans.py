@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from synapse_git.changes.separability.cuts import Cut
 from synapse_git.changes.separability.divide import breaks_syntax
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.undo.check import files, others_lines
 from synapse_git.changes.undo.check.dependent_changes import DependencyFinder
 from synapse_git.changes.undo.choose import doubts, trails
@@ -68,7 +68,7 @@ class Plan(NamedTuple):
         return not (self.steps or self.obstacles or self.left or self.ignored)
 
 
-def check(work: Work, choice: Choice, draft: Draft) -> Plan:
+def check(work: CheckoutChanges, choice: Choice, draft: Draft) -> Plan:
     """Run all checks on ``draft``, and return the plan. Raises: CheckoutError."""
     request = choice.request
     obstacles, left = list(draft.obstacles), list(draft.left)
@@ -140,7 +140,7 @@ def _guessed_paths(draft: Draft) -> set[str]:
     return guessed
 
 
-def _losses(work: Work, choice: Choice, draft: Draft) -> list[KeptChange]:
+def _losses(work: CheckoutChanges, choice: Choice, draft: Draft) -> list[KeptChange]:
     """Return an obstacle for each file in which the undo would remove more than the chosen changes."""
     # The undo would delete a file that existed before the chosen changes.
     named_trails = choice.named_trails(draft.steps)

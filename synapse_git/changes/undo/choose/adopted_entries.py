@@ -7,7 +7,7 @@ The record of an adoption has its time (``at``), the old ``writer`` and the new 
 So whether it covered a file is inferred from the file's "owners" afterwards: the writers of its uncommitted changes.
 """
 
-from synapse_git.changes.uncommitted.checkout_work import Work, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, written_by
 from synapse_git.history.lines.writers import NOBODY, YOU, Writer, Writers
 from synapse_git.history.storage import activity
 from synapse_git.history.storage.store import Stored
@@ -16,7 +16,7 @@ from synapse_git.history.storage.store import Stored
 class AdoptedEntries:
     """The adoptions that affect one agent's entries in one checkout. Methods may raise `HistoryError`."""
 
-    def __init__(self, work: Work, agent: str) -> None:
+    def __init__(self, work: CheckoutChanges, agent: str) -> None:
         self._work = work
         self._agent = agent
         adoptions = [one for one in activity.read(work.store) if one.action is activity.ActivityKind.ADOPTION]

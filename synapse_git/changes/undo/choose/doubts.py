@@ -8,13 +8,13 @@ out such a change only with `--with-doubtful`. The change's writer then has `go 
 
 from collections.abc import Iterator, Sequence
 
-from synapse_git.changes.uncommitted.checkout_work import Work, matches, names_of
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, matches, names_of
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
 from synapse_git.changes.undo.request import KeptChange, UndoRequest
 from synapse_git.history.lines.writers import YOU, explain_doubt
 
 
-def remaining(work: Work, request: UndoRequest, turns: ChosenTurns | None) -> Iterator[KeptChange]:
+def remaining(work: CheckoutChanges, request: UndoRequest, turns: ChosenTurns | None) -> Iterator[KeptChange]:
     """Yield a report for each file that has a doubtful change which the undo leaves. Raises: CheckoutError."""
     # `synapse-git split` reports the doubtful changes itself.
     if request.is_move:
@@ -57,7 +57,7 @@ def blocking(obstacles: Sequence[KeptChange], staying: Sequence[KeptChange]) -> 
     return []
 
 
-def _doubts_in(work: Work, turns: ChosenTurns) -> dict[str, str]:
+def _doubts_in(work: CheckoutChanges, turns: ChosenTurns) -> dict[str, str]:
     """Return, for each path, the `Writer.doubt` of its last doubtful change in these turns."""
     doubts = {}
     for stored in turns.entries:

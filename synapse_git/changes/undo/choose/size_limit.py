@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from synapse_git.base import content_kinds, repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.turns.file_versions import FileStep, FileVersions, VersionRef
-from synapse_git.changes.uncommitted.checkout_work import Work, matches
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, matches
 from synapse_git.changes.undo.choose import trails
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
@@ -20,7 +20,7 @@ from synapse_git.changes.undo.model.steps import present_version
 from synapse_git.changes.undo.request import MAX_CHANGED_LINES, KeptChange, UndoRequest
 
 
-def obstacles(work: Work, choice: Choice) -> list[KeptChange]:
+def obstacles(work: CheckoutChanges, choice: Choice) -> list[KeptChange]:
     """If the undo is over the limit, list the folders and files to undo one by one instead. Raises: CheckoutError."""
     request = choice.request
     # In a move, `synapse-git split` has already copied the changes to another worktree, and must finish.
@@ -43,7 +43,7 @@ def obstacles(work: Work, choice: Choice) -> list[KeptChange]:
     return [KeptChange(part, "too_large", detail=f"{lines:,} changed lines") for part, lines in parts.items()]
 
 
-def _changes_of_turns(work: Work, turns: ChosenTurns) -> dict[str, FileStep]:
+def _changes_of_turns(work: CheckoutChanges, turns: ChosenTurns) -> dict[str, FileStep]:
     """Return, by path, the version before the turns' first change and the version after their last."""
     versions = _reader(work)
     changes: dict[str, FileStep] = {}
@@ -55,7 +55,7 @@ def _changes_of_turns(work: Work, turns: ChosenTurns) -> dict[str, FileStep]:
     return changes
 
 
-def _changes_of_writer(work: Work, request: UndoRequest) -> dict[str, FileStep]:
+def _changes_of_writer(work: CheckoutChanges, request: UndoRequest) -> dict[str, FileStep]:
     """Return, by path, HEAD's version and the current version of each file that has changes by the writer."""
     changes = {}
     for file in work.files():
@@ -65,18 +65,18 @@ def _changes_of_writer(work: Work, request: UndoRequest) -> dict[str, FileStep]:
     return changes
 
 
-def _reader(work: Work) -> FileVersions:
+def _reader(work: CheckoutChanges) -> FileVersions:
     """Return a new reader of file versions. A reader caches all that it loads, so sharing one would fill the memory."""
     return FileVersions(work.store, work.tree, HISTORY_MAX_FILE_BYTES)
 
 
-def _count_changed_lines(work: Work, change: FileStep) -> int:
+def _count_changed_lines(work: CheckoutChanges, change: FileStep) -> int:
     """Count the added and the removed lines. A diff would also count moved ones, but takes much longer."""
     before, after = _lines(work, change.before), _lines(work, change.after)
     return (after - before).total() + (before - after).total()
 
 
-def _lines(work: Work, version: VersionRef) -> Counter[bytes]:
+def _lines(work: CheckoutChanges, version: VersionRef) -> Counter[bytes]:
     """Count how often each line occurs. A binary or very large file is undone as a whole, and counts as empty."""
     blob = _reader(work).load(version)
     if blob is None or not content_kinds.is_text(blob.content):

@@ -12,7 +12,7 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.uncommitted.separation import OwnerFilter
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
 from synapse_git.history.storage import activity
@@ -63,12 +63,12 @@ class Trail(NamedTuple):
         return (first.before.mode, first.before.blob) == (last.after.mode, last.after.blob)
 
 
-def of_turns(work: Work, chosen: ChosenTurns) -> dict[str, Trail]:
+def of_turns(work: CheckoutChanges, chosen: ChosenTurns) -> dict[str, Trail]:
     """Return the trails of the chosen turns (an agent's work on one prompt each), by path. Raises: CheckoutError."""
     return _by_path(work, [*filter(chosen.includes, chosen.entries)])
 
 
-def of_writer(work: Work, agent: str, strip: OwnerFilter) -> dict[str, Trail]:
+def of_writer(work: CheckoutChanges, agent: str, strip: OwnerFilter) -> dict[str, Trail]:
     """Return the trails of an agent's changes since HEAD last moved, by path. Raises: CheckoutError."""
     since = max((move.at for move in refs.head_log(work.tree.git_dir, 1)), default=0)
     own = []
@@ -80,12 +80,12 @@ def of_writer(work: Work, agent: str, strip: OwnerFilter) -> dict[str, Trail]:
     return _by_path(work, own)
 
 
-def is_visible(work: Work, stored: Stored) -> bool:
+def is_visible(work: CheckoutChanges, stored: Stored) -> bool:
     """Return true if the change is in this checkout, and its file is neither ignored nor hidden from Git."""
     return stored.worktree == work.worktree and not stored.entry.ignored and not work.is_hidden(stored.path)
 
 
-def in_persons_files(work: Work, trails: Mapping[str, Trail]) -> dict[str, Trail]:
+def in_persons_files(work: CheckoutChanges, trails: Mapping[str, Trail]) -> dict[str, Trail]:
     """Return the trails that begin at a version of the file without any agent's changes, such as the user's notes.txt.
 
     A trail that began before the last `synapse-git adopt` is left out, since the owners in its entries may be outdated.
@@ -102,7 +102,7 @@ def in_persons_files(work: Work, trails: Mapping[str, Trail]) -> dict[str, Trail
     return users_trails
 
 
-def _by_path(work: Work, undone: Sequence[Stored]) -> dict[str, Trail]:
+def _by_path(work: CheckoutChanges, undone: Sequence[Stored]) -> dict[str, Trail]:
     by_path: dict[str, list[Stored]] = {}
     for stored in undone:
         if is_visible(work, stored):
@@ -110,7 +110,7 @@ def _by_path(work: Work, undone: Sequence[Stored]) -> dict[str, Trail]:
     return {path: _trail(work, own) for path, own in by_path.items()}
 
 
-def _trail(work: Work, own: Sequence[Stored]) -> Trail:
+def _trail(work: CheckoutChanges, own: Sequence[Stored]) -> Trail:
     first, own_ids = own[0], {stored.id for stored in own}
     later = work.store.entries_from(work.worktree, first.path, first.id)
     others = [stored.entry for stored in later if stored.id not in own_ids]

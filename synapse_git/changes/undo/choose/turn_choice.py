@@ -24,7 +24,7 @@ from synapse_git.changes.turns import changed_databases, undo_reversals
 from synapse_git.changes.turns import review as turn_review
 from synapse_git.changes.turns.chosen_turns import TurnWork
 from synapse_git.changes.turns.file_versions import FileVersions
-from synapse_git.changes.uncommitted.checkout_work import Work, names_of
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, names_of
 from synapse_git.changes.undo.choose.adopted_entries import AdoptedEntries
 from synapse_git.changes.undo.request import KeptChange, UndoRequest
 from synapse_git.history.lines.writers import NOBODY, PERSON, YOU, Writer, Writers
@@ -57,7 +57,7 @@ class ChosenTurns:
         UsageError: if a turn is unknown.
     """
 
-    def __init__(self, work: Work, request: UndoRequest) -> None:
+    def __init__(self, work: CheckoutChanges, request: UndoRequest) -> None:
         self._work = work
         self._request = request
         self._all_turns = turns.of(work.store, request.writer)

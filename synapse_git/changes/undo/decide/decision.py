@@ -25,7 +25,7 @@ from synapse_git.changes.separability.cuts import Cut, Paths
 from synapse_git.changes.separability.divide import divide
 from synapse_git.changes.turns.file_versions import MISSING
 from synapse_git.changes.uncommitted import separation, shared_imports
-from synapse_git.changes.uncommitted.checkout_work import Blob, Work
+from synapse_git.changes.uncommitted.checkout_work import Blob, CheckoutChanges
 from synapse_git.changes.uncommitted.separation import OwnerFilter, Remainder
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.turn_choice import LATER
@@ -67,7 +67,7 @@ class Decision(NamedTuple):
     shared: KeptChange | None = None
 
 
-def decide(work: Work, choice: Choice, part: FilePart) -> Decision:
+def decide(work: CheckoutChanges, choice: Choice, part: FilePart) -> Decision:
     """Decide what the file of ``part`` becomes. Raises: CheckoutError."""
     # The chosen changes renamed a.py to b.py, and somebody then renamed b.py to c.py. Neither name is right. But if
     # committed turns created the file, there is no a.py to go back to.
@@ -95,7 +95,7 @@ def decide(work: Work, choice: Choice, part: FilePart) -> Decision:
 
 
 def _without_uncommitted_turns(
-    work: Work, choice: Choice, part: FilePart, lines: Sequence[Line], timeline: Timeline
+    work: CheckoutChanges, choice: Choice, part: FilePart, lines: Sequence[Line], timeline: Timeline
 ) -> Decision:
     """Take the turns' lines out of a text file."""
     takes_out_creation = timeline.creates_file and not _picks_single_lines(choice, part)
@@ -110,7 +110,7 @@ def _without_uncommitted_turns(
 
 
 def _without_committed_turns(
-    work: Work, choice: Choice, part: FilePart, lines: Sequence[Line] | None, timeline: Timeline
+    work: CheckoutChanges, choice: Choice, part: FilePart, lines: Sequence[Line] | None, timeline: Timeline
 ) -> Decision:
     """Revert the turns, as ``git revert`` would if that merges cleanly, and otherwise line by line."""
     # `merged` is None if the merge has no clean result, and `MISSING` if it deletes the file.
@@ -136,7 +136,7 @@ def _without_committed_turns(
     return _keeping_imports(work, choice, part, lines, take_out)._replace(shared=shared)
 
 
-def _is_new_file_needed(work: Work, choice: Choice, part: FilePart) -> bool:
+def _is_new_file_needed(work: CheckoutChanges, choice: Choice, part: FilePart) -> bool:
     """Return true if later uncommitted changes need the file that the turns created."""
     file = work.file(part.path)
     if file and file.origin:
@@ -160,7 +160,7 @@ def _picks_single_lines(choice: Choice, part: FilePart) -> bool:
     return all(lines.first > 1 or lines.last < count for lines in ranges)
 
 
-def _go_back(work: Work, part: FilePart, earlier: EarlierVersion, strip: OwnerFilter) -> Decision:
+def _go_back(work: CheckoutChanges, part: FilePart, earlier: EarlierVersion, strip: OwnerFilter) -> Decision:
     """Return the decision to restore the ``earlier`` version."""
     step = _step(work, part, earlier.target, part.lines, earlier.owned, raw=earlier.raw)
     if step.target is None and step.state is None:
@@ -175,7 +175,7 @@ def _go_back(work: Work, part: FilePart, earlier: EarlierVersion, strip: OwnerFi
 
 
 def _keeping_imports(
-    work: Work, choice: Choice, part: FilePart, lines: Sequence[Line], take_out: Callable[..., Decision]
+    work: CheckoutChanges, choice: Choice, part: FilePart, lines: Sequence[Line], take_out: Callable[..., Decision]
 ) -> Decision:
     """Decide by ``take_out``, which is one of the `_take_out_*` functions, but keep imports that other changes need.
 
@@ -192,7 +192,7 @@ def _keeping_imports(
 
 
 def _take_out_recorded(
-    work: Work, part: FilePart, lines: Sequence[Line], strip: OwnerFilter, *, recorded: Owned
+    work: CheckoutChanges, part: FilePart, lines: Sequence[Line], strip: OwnerFilter, *, recorded: Owned
 ) -> Decision:
     """Take all of a writer's changes out of ``lines``. ``recorded`` has the file's owners in the history."""
     by_lines = hunks.remainder(lines, strip)
@@ -213,7 +213,7 @@ def _take_out_recorded(
 
 
 def _take_out_replayed(
-    work: Work,
+    work: CheckoutChanges,
     part: FilePart,
     lines: Sequence[Line],
     strip: OwnerFilter,
@@ -254,7 +254,7 @@ def _stay(part: FilePart) -> Decision:
     return Decision(part, conflicts=part.obstacles)
 
 
-def _by_outdated_version(work: Work, part: FilePart, by_lines: Remainder) -> Remainder | None:
+def _by_outdated_version(work: CheckoutChanges, part: FilePart, by_lines: Remainder) -> Remainder | None:
     """Return the version before the chosen changes, without the older changes that were undone since.
 
     Say turns 1 and 2 each added a function that ends in `return None`. Turn 1 was undone, and now turn 2 is. The line
@@ -294,7 +294,13 @@ def _as_recorded(part: FilePart, owned: Owned) -> Owned:
 
 
 def _step(
-    work: Work, part: FilePart, target: Blob | None, lines: Sequence[Line] | None, owned: Owned | None, *, raw: bool
+    work: CheckoutChanges,
+    part: FilePart,
+    target: Blob | None,
+    lines: Sequence[Line] | None,
+    owned: Owned | None,
+    *,
+    raw: bool,
 ) -> UndoStep:
     """Return the step that gives the file the version ``target``, or HEAD's version if that is None.
 

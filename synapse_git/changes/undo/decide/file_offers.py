@@ -20,7 +20,7 @@ from synapse_git.base import repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.separability.cuts import Cut, Paths
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions
-from synapse_git.changes.uncommitted.checkout_work import Blob, Work
+from synapse_git.changes.uncommitted.checkout_work import Blob, CheckoutChanges
 from synapse_git.changes.uncommitted.separation import OwnerFilter
 from synapse_git.changes.undo.model import hunks, steps
 from synapse_git.changes.undo.model.drafts import Draft
@@ -32,7 +32,7 @@ from synapse_git.history.lines.writers import Writers
 from synapse_git.history.storage.records import Place
 
 
-def of(work: Work, draft: Draft, strip: OwnerFilter, writers: Writers) -> Iterator[FileOffers]:
+def of(work: CheckoutChanges, draft: Draft, strip: OwnerFilter, writers: Writers) -> Iterator[FileOffers]:
     """Yield the offers for each file of ``draft``.
 
     ``writers`` are owners that ``strip`` removes. Where the changed lines have to be found by a diff, they get these
@@ -52,7 +52,7 @@ def of(work: Work, draft: Draft, strip: OwnerFilter, writers: Writers) -> Iterat
             yield FileOffers(work, versions, draft, step, strip, writers, digest_of_files)
 
 
-def with_renames_linked(work: Work, draft: Draft) -> Draft:
+def with_renames_linked(work: CheckoutChanges, draft: Draft) -> Draft:
     """Link the two steps that undo a rename, for each file that only one writer has changed.
 
     After `mv a.py b.py`, the line owners show a deleted a.py and an unrelated new b.py. The step for b.py gets
@@ -86,7 +86,7 @@ class FileOffers:
 
     def __init__(
         self,
-        work: Work,
+        work: CheckoutChanges,
         versions: FileVersions,
         draft: Draft,
         step: UndoStep,
@@ -259,7 +259,7 @@ def _digest(value: object) -> str:
     return hashlib.sha256(ascii(value).encode()).hexdigest()[:16]
 
 
-def _target(work: Work, step: UndoStep) -> Blob:
+def _target(work: CheckoutChanges, step: UndoStep) -> Blob:
     """Return the version that ``step`` writes. A step without a target restores HEAD's version."""
     if step.target:
         return step.target

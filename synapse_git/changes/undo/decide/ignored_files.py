@@ -14,7 +14,7 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from synapse_git.changes.turns import changed_databases
-from synapse_git.changes.uncommitted.checkout_work import Work, matches
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, matches
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
 from synapse_git.changes.undo.model.drafts import Draft
 from synapse_git.changes.undo.model.steps import TimeSpan, UndoStep, load
@@ -25,7 +25,7 @@ from synapse_git.history.storage.records import Entry, EntryKind
 from synapse_git.history.storage.store import Stored
 
 
-def _overwritten(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) -> dict[str, list[Stored]]:
+def _overwritten(work: CheckoutChanges, chosen: ChosenTurns, pathspecs: Collection[str]) -> dict[str, list[Stored]]:
     """Return, by path, the history of each ignored file that the turns overwrote and had not created themselves.
 
     A turn that overwrites the user's `.env` counts. A turn that creates `.env` and then rewrites it does not, unless
@@ -50,7 +50,7 @@ def _overwritten(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) ->
     return {path: work.store.entries_from(work.worktree, path, first_ids[path]) for path in sorted(first_ids)}
 
 
-def created(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) -> set[str]:
+def created(work: CheckoutChanges, chosen: ChosenTurns, pathspecs: Collection[str]) -> set[str]:
     """List the ignored files that the turns created and that still exist, without caches and build output."""
     first_entries: dict[str, Entry] = {}
     for stored in chosen.entries:
@@ -67,7 +67,7 @@ def created(work: Work, chosen: ChosenTurns, pathspecs: Collection[str]) -> set[
     return paths
 
 
-def added_to(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], draft: Draft) -> Draft:
+def added_to(work: CheckoutChanges, chosen: ChosenTurns, pathspecs: Collection[str], draft: Draft) -> Draft:
     """Return ``draft``, the undo as planned so far, with the ignored files that the turns overwrote.
 
     Each such file gets a step that restores it, or is reported in ``draft.ignored``. If its earlier content was not
@@ -108,7 +108,11 @@ def added_to(work: Work, chosen: ChosenTurns, pathspecs: Collection[str], draft:
 
 
 def _with_databases(
-    work: Work, chosen: ChosenTurns, pathspecs: Collection[str], updated: list[Updated], handled: Collection[str]
+    work: CheckoutChanges,
+    chosen: ChosenTurns,
+    pathspecs: Collection[str],
+    updated: list[Updated],
+    handled: Collection[str],
 ) -> list[Updated]:
     """Return ``updated`` with a report for each ignored database that the turns changed, except those in ``handled``.
 

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions, VersionRef
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.undo.decide.decision import Decision
 from synapse_git.changes.undo.model.drafts import Draft
 from synapse_git.changes.undo.model.steps import TimeSpan, UndoStep, present_version
@@ -33,7 +33,7 @@ class _Route(NamedTuple):
     span: TimeSpan | None
 
 
-def draft(work: Work, versions: FileVersions, decisions: Sequence[Decision]) -> Draft:
+def draft(work: CheckoutChanges, versions: FileVersions, decisions: Sequence[Decision]) -> Draft:
     """Combine the decisions into a draft. A file whose earlier name is taken becomes an obstacle to the undo.
 
     Raises: CheckoutError.
@@ -81,7 +81,7 @@ def draft(work: Work, versions: FileVersions, decisions: Sequence[Decision]) -> 
     return Draft([decision.part for decision in decisions], steps, cuts, earlier, obstacles, left)
 
 
-def _step_at(work: Work, path: str, route: _Route, leaving: _Route | None) -> UndoStep:
+def _step_at(work: CheckoutChanges, path: str, route: _Route, leaving: _Route | None) -> UndoStep:
     """Return the step that writes or deletes ``path``.
 
     Args:

@@ -9,7 +9,7 @@ from functools import cached_property
 
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import MAX_HEAD_MOVES, FileStep, FileVersions, VersionRef
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.undo.model.steps import present_version
 from synapse_git.repo import commit_lists, git, refs
 
@@ -17,7 +17,7 @@ from synapse_git.repo import commit_lists, git, refs
 class ChangedFiles:
     """The files that differ from their version at the Unix time ``since``. Methods may raise `CheckoutError`."""
 
-    def __init__(self, work: Work, versions: FileVersions, since: float) -> None:
+    def __init__(self, work: CheckoutChanges, versions: FileVersions, since: float) -> None:
         self._work = work
         self._versions = versions
         self._since = since

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions, VersionRef
-from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work
+from synapse_git.changes.uncommitted.checkout_work import Blob, CheckoutChanges, FileWork
 from synapse_git.changes.uncommitted.separation import OwnerFilter
 from synapse_git.changes.undo.follow import adoptions, last_writes
 from synapse_git.changes.undo.follow.code_lines import code_of, others_code, undone_by_lines
@@ -64,7 +64,7 @@ class EarlierCandidates:
     """
 
     def __init__(
-        self, work: Work, versions: FileVersions, others_among: OwnerFilter, files: Mapping[str, FileWork]
+        self, work: CheckoutChanges, versions: FileVersions, others_among: OwnerFilter, files: Mapping[str, FileWork]
     ) -> None:
         self._work = work
         self._versions = versions

@@ -12,7 +12,7 @@ from itertools import islice
 from typing import NamedTuple
 
 from synapse_git.changes.uncommitted import separation
-from synapse_git.changes.uncommitted.checkout_work import FileWork, Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, FileWork
 from synapse_git.changes.uncommitted.separation import OwnerFilter
 from synapse_git.changes.undo.model.parts import Outdated
 from synapse_git.history.lines import line_matching
@@ -39,7 +39,7 @@ class LastWrites(NamedTuple):
     are_all: bool
 
 
-def find(work: Work, path: str, file: FileWork | None, strip: OwnerFilter) -> LastWrites | None:
+def find(work: CheckoutChanges, path: str, file: FileWork | None, strip: OwnerFilter) -> LastWrites | None:
     """Return the writer's latest consecutive changes of ``path``, or None if somebody else wrote the file last.
 
     Say the file was edited by Ana, Ben, Ana and Ana. For Ana, the result has the last two edits, and ``are_all`` is
@@ -68,7 +68,7 @@ def involves_git(entry: Entry) -> bool:
     return entry.rebased or entry.kind is EntryKind.STASH
 
 
-def owners_before(work: Work, entry: Entry, file: FileWork | None) -> Owned | None:
+def owners_before(work: CheckoutChanges, entry: Entry, file: FileWork | None) -> Owned | None:
     """Return who owned each line of the version that ``entry`` replaced, or None if the entry does not record that."""
     # `ownership` may be None if all changes in that version were by the entry's writer.
     if entry.ownership is None or entry.before is None:
@@ -87,7 +87,7 @@ def in_gits_form(content: bytes, file: FileWork | None) -> bytes:
     return content.replace(b"\r\n", b"\n") if file and file.state.stored else content
 
 
-def outdated_version(work: Work, file: FileWork, earlier_path: str, strip: OwnerFilter) -> Outdated | None:
+def outdated_version(work: CheckoutChanges, file: FileWork, earlier_path: str, strip: OwnerFilter) -> Outdated | None:
     """Return the version before the writer's first change, if it has changes of others that were undone since.
 
     Say Ana edits a file, Ben edits it too, and Ana's changes are undone. The version before Ben's changes still has
@@ -127,7 +127,7 @@ def outdated_version(work: Work, file: FileWork, earlier_path: str, strip: Owner
     return Outdated(before.lines, undone_writers)
 
 
-def _leading_to_now(work: Work, path: str, file: FileWork | None) -> Iterator[Entry]:
+def _leading_to_now(work: CheckoutChanges, path: str, file: FileWork | None) -> Iterator[Entry]:
     """Yield the changes that led from HEAD's version to the current content, newest first.
 
     After "Ana's edit, Ben's edit, undo of Ben's edit", that is only Ana's edit.
@@ -161,7 +161,7 @@ def _leading_to_now(work: Work, path: str, file: FileWork | None) -> Iterator[En
         version_id = _identity(entry.before)
 
 
-def _since_clean(work: Work, path: str) -> Iterator[Stored]:
+def _since_clean(work: CheckoutChanges, path: str) -> Iterator[Stored]:
     """Yield the file's entries, newest first, back to the last one that started from HEAD's version."""
     for stored in islice(work.store.entries_of(work.worktree, path), _MAX_ENTRIES):
         yield stored

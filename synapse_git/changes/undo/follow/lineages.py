@@ -15,7 +15,7 @@ from collections import deque
 from collections.abc import Mapping, Sequence
 
 from synapse_git.changes.turns.file_versions import FileStep, FileVersions, VersionRef
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
 from synapse_git.changes.undo.follow import round_trips, segments
 from synapse_git.changes.undo.follow.changed_files import ChangedFiles
@@ -40,7 +40,13 @@ class Lineages:
     """
 
     def __init__(
-        self, work: Work, versions: FileVersions, turns: ChosenTurns, chosen: Sequence[Stored], *, through_commits: bool
+        self,
+        work: CheckoutChanges,
+        versions: FileVersions,
+        turns: ChosenTurns,
+        chosen: Sequence[Stored],
+        *,
+        through_commits: bool,
     ) -> None:
         self._work = work
         self._versions = versions

@@ -23,7 +23,7 @@ from typing import NamedTuple
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import MISSING, FileStep, FileVersions, VersionRef
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
 from synapse_git.history.lines import same_file
 from synapse_git.history.storage.records import Entry
@@ -65,7 +65,13 @@ class RenamePairs:
     """
 
     def __init__(
-        self, work: Work, versions: FileVersions, turns: ChosenTurns, chosen: Sequence[Stored], *, through_commits: bool
+        self,
+        work: CheckoutChanges,
+        versions: FileVersions,
+        turns: ChosenTurns,
+        chosen: Sequence[Stored],
+        *,
+        through_commits: bool,
     ) -> None:
         self._work = work
         self._versions = versions

@@ -21,7 +21,7 @@ from synapse_git.changes.separability.cuts import Paths
 from synapse_git.changes.turns import file_versions
 from synapse_git.changes.turns.file_versions import MISSING, FileStep, FileVersions, VersionRef
 from synapse_git.changes.uncommitted import hidden_content
-from synapse_git.changes.uncommitted.checkout_work import Work, names_of
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, names_of
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.turn_choice import LATER, PUT_ASIDE, UNDO, ChosenTurns
 from synapse_git.changes.undo.follow import replayed_lines
@@ -57,7 +57,7 @@ class TurnFile:
 
     def __init__(
         self,
-        work: Work,
+        work: CheckoutChanges,
         versions: FileVersions,
         choice: Choice,
         turns: ChosenTurns,

@@ -8,7 +8,7 @@ import os
 
 from synapse_git.changes.plumbing import filters
 from synapse_git.changes.turns.file_versions import FileVersions
-from synapse_git.changes.uncommitted.checkout_work import Work, matches
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, matches
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.choose.turn_choice import ChosenTurns
 from synapse_git.changes.undo.follow.lineages import Lineages
@@ -19,7 +19,7 @@ from synapse_git.changes.undo.model.parts import FilePart
 from synapse_git.history.storage.store import Stored
 
 
-def find(work: Work, versions: FileVersions, choice: Choice, turns: ChosenTurns) -> list[FilePart]:
+def find(work: CheckoutChanges, versions: FileVersions, choice: Choice, turns: ChosenTurns) -> list[FilePart]:
     """Return a `FilePart` for each requested file that the turns changed, except ignored files.
 
     Raises: CheckoutError.
@@ -53,7 +53,7 @@ def find(work: Work, versions: FileVersions, choice: Choice, turns: ChosenTurns)
     return [file.part() for file in files]
 
 
-def _chosen_entries(work: Work, turns: ChosenTurns, *, with_committed: bool) -> list[Stored]:
+def _chosen_entries(work: CheckoutChanges, turns: ChosenTurns, *, with_committed: bool) -> list[Stored]:
     """Return the history entries of the turns' changes that this undo covers."""
     worktrees = {work.worktree}
     # The commits of a worktree that has been removed may have been merged into this checkout.
@@ -71,7 +71,7 @@ def _chosen_entries(work: Work, turns: ChosenTurns, *, with_committed: bool) -> 
     return entries
 
 
-def _may_be_committed(work: Work, pairs: RenamePairs, lineage: Lineage) -> bool:
+def _may_be_committed(work: CheckoutChanges, pairs: RenamePairs, lineage: Lineage) -> bool:
     """Return true if HEAD may have some of the changes in ``lineage``."""
     # The file has no uncommitted changes, or it has a rename that the history did not record.
     if work.file(lineage.paths[-1]) is None or any(rename.stored is None for rename in lineage.renames):
@@ -80,7 +80,7 @@ def _may_be_committed(work: Work, pairs: RenamePairs, lineage: Lineage) -> bool:
     return not all(stored.worktree == work.worktree and pairs.has_same_head(stored) for stored in lineage.entries)
 
 
-def _filtered(work: Work, paths: set[str], *, with_clean: bool) -> set[str]:
+def _filtered(work: CheckoutChanges, paths: set[str], *, with_clean: bool) -> set[str]:
     """Return those of ``paths`` that Git converts with a filter.
 
     Files that equal HEAD's version are considered only if ``with_clean`` is true.

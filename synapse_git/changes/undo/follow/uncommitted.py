@@ -17,7 +17,7 @@ from itertools import dropwhile, groupby
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns import file_versions, undo_reversals
 from synapse_git.changes.turns.file_versions import MISSING, FileStep, FileVersions, VersionRef
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.undo.choose.turn_choice import UNDO, ChosenTurns
 from synapse_git.changes.undo.model.lineage import Lineage
 from synapse_git.changes.undo.request import KeptChange
@@ -36,7 +36,7 @@ class Uncommitted:
         head_has_moved: HEAD's version has changed since, so some of the turns' changes may be committed.
     """
 
-    def __init__(self, work: Work, versions: FileVersions, turns: ChosenTurns, lineage: Lineage) -> None:
+    def __init__(self, work: CheckoutChanges, versions: FileVersions, turns: ChosenTurns, lineage: Lineage) -> None:
         self._work = work
         self._versions = versions
         self._turns = turns

@@ -22,7 +22,7 @@ import msgspec
 from synapse_git.changes.separability import file_cuts
 from synapse_git.changes.separability.cuts import Paths
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions
-from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work, matches, names_of
+from synapse_git.changes.uncommitted.checkout_work import Blob, CheckoutChanges, FileWork, matches, names_of
 from synapse_git.changes.uncommitted.separation import OwnerFilter
 from synapse_git.changes.undo.choose.choice import Choice
 from synapse_git.changes.undo.follow import last_writes, writer_versions
@@ -38,7 +38,7 @@ from synapse_git.history.storage.records import EntryKind
 from synapse_git.repo.git_objects import GITLINK
 
 
-def find(work: Work, versions: FileVersions, choice: Choice) -> list[FilePart]:
+def find(work: CheckoutChanges, versions: FileVersions, choice: Choice) -> list[FilePart]:
     """Return a `FilePart` for each requested file that the writer has changed. Raises: CheckoutError."""
     request = choice.request
     files = {file.path: file for file in work.files()}
@@ -102,7 +102,9 @@ def _begin_part(choice: Choice, file: FileWork) -> FilePart:
     )
 
 
-def _with_earlier(work: Work, part: FilePart, file: FileWork, earlier: EarlierVersion, strip: OwnerFilter) -> FilePart:
+def _with_earlier(
+    work: CheckoutChanges, part: FilePart, file: FileWork, earlier: EarlierVersion, strip: OwnerFilter
+) -> FilePart:
     """Complete ``part`` for a file that goes back to the ``earlier`` version."""
     left = [*part.left, *_shared_lines(file, strip)]
     owners = earlier.owned.owners if earlier.owned else NOBODY
@@ -123,7 +125,9 @@ def _with_earlier(work: Work, part: FilePart, file: FileWork, earlier: EarlierVe
     )
 
 
-def _by_owners(work: Work, part: FilePart, file: FileWork, strip: OwnerFilter, *, is_renamed: bool) -> FilePart:
+def _by_owners(
+    work: CheckoutChanges, part: FilePart, file: FileWork, strip: OwnerFilter, *, is_renamed: bool
+) -> FilePart:
     """Complete ``part`` from the recorded owners, for a file that has no earlier version to go back to."""
     others = strip(file.owned.writers)
     # All of Ben's changes in the file are spared (see `_begin_part`).
@@ -214,7 +218,7 @@ def _flaws_of_owners(file: FileWork, strip: OwnerFilter) -> Iterator[KeptChange]
         yield KeptChange(file.path, "unverified", detail=damage.detail)
 
 
-def _others_wrote(work: Work, file: FileWork, strip: OwnerFilter) -> bool:
+def _others_wrote(work: CheckoutChanges, file: FileWork, strip: OwnerFilter) -> bool:
     """Return true if anybody else has saved this new file.
 
     That includes a save of content that a filter hides from Git, which therefore has no owners.

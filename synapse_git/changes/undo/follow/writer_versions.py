@@ -15,7 +15,7 @@ compared as "code": without their layout, and only if they have a letter or digi
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 
-from synapse_git.changes.uncommitted.checkout_work import FileWork, Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, FileWork
 from synapse_git.changes.uncommitted.separation import OwnerFilter
 from synapse_git.changes.undo.choose import trails
 from synapse_git.changes.undo.choose.choice import Choice
@@ -30,7 +30,7 @@ from synapse_git.history.storage.records import EntryKind
 
 
 def find(
-    work: Work, choice: Choice, finder: EarlierCandidates, own: Collection[str], new_names: Mapping[str, str]
+    work: CheckoutChanges, choice: Choice, finder: EarlierCandidates, own: Collection[str], new_names: Mapping[str, str]
 ) -> dict[str, EarlierVersion]:
     """Return the earlier version of each path that can safely go back to it. Raises: CheckoutError.
 
@@ -110,7 +110,9 @@ def _half_moves(candidates: Mapping[str, EarlierCandidate], staying: set[bytes],
     return halves
 
 
-def _undisturbed(work: Work, choice: Choice, finder: EarlierCandidates, requested: Mapping[str, Trail]) -> set[str]:
+def _undisturbed(
+    work: CheckoutChanges, choice: Choice, finder: EarlierCandidates, requested: Mapping[str, Trail]
+) -> set[str]:
     """Return the paths that had no changes but the user's, and that only the agent Ben has changed since.
 
     Say the user has an untracked notes.txt, and Ben runs `mv notes.txt old.txt` and writes a new notes.txt. Both paths
@@ -177,7 +179,7 @@ def _reverts_removal(
     return any(line_matching.fingerprint(text) in returning for text in removed_by_others)
 
 
-def _removed_under_interim_names(work: Work, all_trails: Iterable[Trail]) -> set[bytes]:
+def _removed_under_interim_names(work: CheckoutChanges, all_trails: Iterable[Trail]) -> set[bytes]:
     """Return the code that others removed from files which Ben created, and has renamed or deleted since.
 
     This is read from the entries. If Ana removes an uncommitted line of her own, the line owners keep no trace of it.

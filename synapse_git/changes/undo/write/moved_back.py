@@ -10,14 +10,14 @@ from collections.abc import Collection, Mapping
 
 from msgspec.structs import replace
 
-from synapse_git.changes.uncommitted.checkout_work import FileWork, Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, FileWork
 from synapse_git.history.lines import line_matching, line_owners
 from synapse_git.history.lines.line_order import overlap
 from synapse_git.history.lines.line_owners import Line
 from synapse_git.history.storage.file_owners import Owned, Ownership
 
 
-def forget(work: Work, written: Collection[str], before: Mapping[str, FileWork]) -> None:
+def forget(work: CheckoutChanges, written: Collection[str], before: Mapping[str, FileWork]) -> None:
     """Drop the record of each removed, uncommitted line whose change has arrived in another of the ``written`` files.
 
     ``before`` has the changed files as they were before the undo.

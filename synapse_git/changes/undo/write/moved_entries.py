@@ -20,7 +20,7 @@ from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.turns.file_versions import MISSING, FileVersions
 from synapse_git.changes.uncommitted import separation
-from synapse_git.changes.uncommitted.checkout_work import Blob, Work
+from synapse_git.changes.uncommitted.checkout_work import Blob, CheckoutChanges
 from synapse_git.changes.undo.choose.trails import Trail
 from synapse_git.changes.undo.model.steps import present_version
 from synapse_git.history.lines import line_matching, line_owners, same_file
@@ -42,7 +42,9 @@ class MovedEntries:
         trails: by path, the recorded changes that are undone, and the other changes since.
     """
 
-    def __init__(self, work: Work, real: index.Index, targets: Mapping[str, Blob], trails: Mapping[str, Trail]) -> None:
+    def __init__(
+        self, work: CheckoutChanges, real: index.Index, targets: Mapping[str, Blob], trails: Mapping[str, Trail]
+    ) -> None:
         self._work = work
         self._targets = targets
         self._trails = trails

@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.uncommitted import worktree_files
-from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work
+from synapse_git.changes.uncommitted.checkout_work import Blob, CheckoutChanges, FileWork
 from synapse_git.changes.undo.check.plans import Plan
 from synapse_git.changes.undo.model.steps import UndoStep, is_kept
 from synapse_git.changes.undo.request import (
@@ -67,7 +67,7 @@ class Prepared(NamedTuple):
     staged: Mapping[str, TreeEntry]
 
 
-def complete_copies(recorder: Recorder, work: Work, request: UndoRequest, cause_of: CauseOf) -> None:
+def complete_copies(recorder: Recorder, work: CheckoutChanges, request: UndoRequest, cause_of: CauseOf) -> None:
     """Store the copies of files that are missing from the history, or damaged. Raises: CheckoutError.
 
     Call this before planning the undo, because the planner reads only the history.
@@ -76,7 +76,7 @@ def complete_copies(recorder: Recorder, work: Work, request: UndoRequest, cause_
     _repair_copies(work, request)
 
 
-def prepare(recorder: Recorder, work: Work, plan: Plan, cause_of: CauseOf) -> Prepared:
+def prepare(recorder: Recorder, work: CheckoutChanges, plan: Plan, cause_of: CauseOf) -> Prepared:
     """Back up each file of the plan, and compute its new content. Raises: CheckoutError."""
     request = plan.choice.request
     with index.private_copy(work.tree) as real:
@@ -104,7 +104,7 @@ def failed(step: UndoStep, error: OSError) -> KeptChange:
     return KeptChange(step.path, "failed", detail=error.strerror or str(error))
 
 
-def _copy_large_files(recorder: Recorder, work: Work, request: UndoRequest, cause_of: CauseOf) -> None:
+def _copy_large_files(recorder: Recorder, work: CheckoutChanges, request: UndoRequest, cause_of: CauseOf) -> None:
     """Copy the writer's large files now. The history otherwise copies such a file only if a tool call names it."""
     files = (file for file in work.files(request.pathspecs) if any(map(request.selects, file.owners)))
     # `pending` is set if the history has recorded the change, but has no copy of the content.
@@ -113,7 +113,7 @@ def _copy_large_files(recorder: Recorder, work: Work, request: UndoRequest, caus
         recorder.record(paths, cause_of, named=paths)
 
 
-def _repair_copies(work: Work, request: UndoRequest) -> None:
+def _repair_copies(work: CheckoutChanges, request: UndoRequest) -> None:
     """Store missing or damaged copies again, from the files in the worktree.
 
     The record of who wrote each line is useless without the text. A file that has not changed since it was recorded
@@ -142,7 +142,7 @@ def _only_relabels(step: UndoStep, file: FileWork | None) -> bool:
     return file is not None and not step.raw and step.target == Blob(file.mode, file.content)
 
 
-def _copy_before_writer(work: Work, path: str, request: UndoRequest, since: float) -> Copy | None:
+def _copy_before_writer(work: CheckoutChanges, path: str, request: UndoRequest, since: float) -> Copy | None:
     """Return the copy of the file from before the writer's latest unbroken series of changes after ``since``.
 
     The undo takes the permissions and line endings from this copy. If a.txt had CRLF, and the agent rewrote it with LF,
@@ -159,7 +159,7 @@ def _copy_before_writer(work: Work, path: str, request: UndoRequest, since: floa
 
 
 def _backed_up_writes(
-    work: Work,
+    work: CheckoutChanges,
     steps: Sequence[UndoStep],
     files: Mapping[str, FileWork],
     earlier_copies: Mapping[str, Copy | None],
@@ -188,7 +188,7 @@ def _backed_up_writes(
     return writes
 
 
-def _back_up(work: Work, step: UndoStep) -> tuple[PathSnapshot, Copy]:
+def _back_up(work: CheckoutChanges, step: UndoStep) -> tuple[PathSnapshot, Copy]:
     """Back up the file that is at the step's path now. Return its snapshot and its copy. Raises: OSError."""
     full, state = work.tree.full(step.path), step.state
     # If the path reaches another file, through a symlink or by letter case, treat it as having no file.
@@ -225,7 +225,10 @@ def _without_newly_changed(
 
 
 def _in_worktree_form(
-    work: Work, steps: Sequence[UndoStep], files: Mapping[str, FileWork], earlier_copies: Mapping[str, Copy | None]
+    work: CheckoutChanges,
+    steps: Sequence[UndoStep],
+    files: Mapping[str, FileWork],
+    earlier_copies: Mapping[str, Copy | None],
 ) -> dict[str, Blob]:
     """Return the new content of each step's file, by path. Git converts the contents that need it."""
     ready: dict[str, Blob] = {}

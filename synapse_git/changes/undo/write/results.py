@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.uncommitted import patches
-from synapse_git.changes.uncommitted.checkout_work import Work, names_of
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, names_of
 from synapse_git.changes.undo.check.plans import Plan
 from synapse_git.changes.undo.model import steps as undo_steps
 from synapse_git.changes.undo.model.steps import is_kept
@@ -16,13 +16,13 @@ from synapse_git.history.storage.secret_names import is_named_like_secret
 from synapse_git.repo import refs
 
 
-def done(work: Work, writes: Sequence[FileWrite], plan: Plan) -> list[Done]:
+def done(work: CheckoutChanges, writes: Sequence[FileWrite], plan: Plan) -> list[Done]:
     """Describe each file after the undo. ``writes`` are the writes that succeeded."""
     by_path = sorted(writes, key=lambda write: write.step.path)
     return [_done(plan, write, _result(work, write.step.path), _writers(work, write.step.path)) for write in by_path]
 
 
-def preview(work: Work, writes: Sequence[FileWrite], plan: Plan) -> Preview:
+def preview(work: CheckoutChanges, writes: Sequence[FileWrite], plan: Plan) -> Preview:
     """Describe what the writes would do, with a patch. It omits ignored files, and new ones that may be secret."""
     done, old_and_new, head = [], {}, refs.head(work.tree.git_dir)
     # `step.state` is the history's record of a file that differs from HEAD, and says whether Git ignores the file. For
@@ -68,7 +68,7 @@ def _done(plan: Plan, write: FileWrite, result: Result, writers: Sequence[str] |
     )
 
 
-def _result(work: Work, path: str) -> Result:
+def _result(work: CheckoutChanges, path: str) -> Result:
     full = work.tree.full(path)
     # The undo may have restored a directory in place of the file.
     is_file = os.path.islink(full) or os.path.isfile(full)
@@ -82,6 +82,6 @@ def _result(work: Work, path: str) -> Result:
     return "restored" if state.ignored else "modified"
 
 
-def _writers(work: Work, path: str) -> list[str]:
+def _writers(work: CheckoutChanges, path: str) -> list[str]:
     state = work.store.file(work.worktree, path)
     return names_of(state.ownership.owners) if state and not state.ignored else []

@@ -9,14 +9,14 @@ from collections.abc import Collection
 
 from synapse_git.base import repo_paths
 from synapse_git.changes.plumbing import index
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.history.lines.writers import PERSON, Cause
 from synapse_git.history.recording import relabel
 from synapse_git.history.recording.checkout.reading import Reading
 from synapse_git.history.recording.recorder import CauseOf, Recorder
 
 
-def at_risk(work: Work, paths: Collection[str]) -> set[str]:
+def at_risk(work: CheckoutChanges, paths: Collection[str]) -> set[str]:
     """Return the ignored files and directories, or an empty set if none of ``paths`` is a .gitignore."""
     if not any(os.path.basename(path) == ".gitignore" for path in paths):
         return set()
@@ -26,7 +26,7 @@ def at_risk(work: Work, paths: Collection[str]) -> set[str]:
     return work.tree.ignored([repo_paths.from_bytes(path).rstrip("/") for path in listed])
 
 
-def give_to_person(recorder: Recorder, work: Work, were_ignored: set[str], cause_of: CauseOf) -> list[str]:
+def give_to_person(recorder: Recorder, work: CheckoutChanges, were_ignored: set[str], cause_of: CauseOf) -> list[str]:
     """Attribute the uncovered files to the user, so that no agent commits them by accident. Return their paths."""
     present = {path for path in were_ignored if os.path.lexists(work.tree.full(path))}
     uncovered = present - work.tree.ignored(present)

@@ -29,7 +29,7 @@ from synapse_git.base import content_kinds, repo_paths
 from synapse_git.base.constants import HISTORY_MAX_FILE_BYTES
 from synapse_git.changes.plumbing import index
 from synapse_git.changes.uncommitted import separation, staged_versions, worktree_files
-from synapse_git.changes.uncommitted.checkout_work import Blob, FileWork, Work
+from synapse_git.changes.uncommitted.checkout_work import Blob, CheckoutChanges, FileWork
 from synapse_git.changes.uncommitted.separation import OwnerFilter
 from synapse_git.changes.undo.choose.choice import owner_filter
 from synapse_git.changes.undo.choose.trails import Trail
@@ -66,7 +66,7 @@ class Unstaging:
 
     def __init__(
         self,
-        work: Work,
+        work: CheckoutChanges,
         files: Mapping[str, FileWork],
         staged: Mapping[str, TreeEntry],
         strip: OwnerFilter,

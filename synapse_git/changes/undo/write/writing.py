@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from synapse_git.changes.uncommitted import worktree_files
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.changes.undo.check.plans import Plan
 from synapse_git.changes.undo.model import steps as undo_steps
 from synapse_git.changes.undo.model.steps import UndoStep
@@ -47,7 +47,7 @@ class Written(NamedTuple):
     uncovered: Sequence[str]
 
 
-def carry_out(recorder: Recorder, work: Work, plan: Plan, prepared: Prepared, cause_of: CauseOf) -> Written:
+def carry_out(recorder: Recorder, work: CheckoutChanges, plan: Plan, prepared: Prepared, cause_of: CauseOf) -> Written:
     """Write the planned files and the index, and record the undo.
 
     The caller holds `index.locked`. Raises: CheckoutError, OSError.
@@ -97,7 +97,7 @@ def carry_out(recorder: Recorder, work: Work, plan: Plan, prepared: Prepared, ca
 
 
 def _write(
-    work: Work, writes: Sequence[FileWrite], kept_directories: Sequence[str], failures: list[KeptChange]
+    work: CheckoutChanges, writes: Sequence[FileWrite], kept_directories: Sequence[str], failures: list[KeptChange]
 ) -> list[UndoStep]:
     """Write the files, and return the steps that succeeded. Errors are appended to ``failures``."""
     written = []
@@ -123,7 +123,7 @@ def _write(
     return written
 
 
-def _put_back(work: Work, replacer: Replacer, deletion: FileWrite) -> bool:
+def _put_back(work: CheckoutChanges, replacer: Replacer, deletion: FileWrite) -> bool:
     """Recreate a file that this undo has just deleted. Return true on success."""
     with suppress(OSError):
         if content := undo_steps.load(work, deletion.copy):

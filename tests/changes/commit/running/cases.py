@@ -13,7 +13,7 @@ from itertools import chain
 from synapse_git.base.libgit2 import pygit2
 from synapse_git.changes.commit import planning
 from synapse_git.changes.commit.order import Trials
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.history.lines.writers import Cause, Writer
 from tests.changes.commit.running import feature_sources, sources
 from tests.changes.commit.running.features import Features
@@ -128,7 +128,7 @@ class Case:
         def find(recorder):
             recorder.record((), lambda _: Cause())
             for writer in waiting:
-                order = Trials(Work.of(recorder), planning.CommitSpec([writer])).order()
+                order = Trials(CheckoutChanges.of(recorder), planning.CommitSpec([writer])).order()
                 if order and order.needed and not order.first:
                     return writer, *order.needed
             return ()
@@ -168,7 +168,7 @@ class Case:
     def _commit_by_plan(self, writers):
         def plan(recorder):
             recorder.record((), lambda _: Cause())
-            return planning.plan(Work.of(recorder), planning.CommitSpec(writers))
+            return planning.plan(CheckoutChanges.of(recorder), planning.CommitSpec(writers))
 
         planned = self.repo.with_recorder(plan)
         if planned.ties or not planned.parts:

@@ -7,7 +7,7 @@ import subprocess
 import msgspec
 
 from synapse_git.claimed_work import reporting, tracking
-from synapse_git.claimed_work.tracking import Branches, Work
+from synapse_git.claimed_work.tracking import Branches, ClaimTracking
 from synapse_git.repo.checkout import Checkout
 
 PERSON = {f"GIT_{role}_{part}": "a@example.invalid" for role in ("AUTHOR", "COMMITTER") for part in ("NAME", "EMAIL")}
@@ -51,12 +51,12 @@ class Holder(Clone):
 
     def __init__(self, root):
         super().__init__(root)
-        self.work = Work({f"{root}/.git"})
+        self.work = ClaimTracking({f"{root}/.git"})
         self.report = None
 
     def look(self, *, is_in_team=True):
         """Update the report, and return true if the committed work is merged. The hub restarts before each look."""
-        self.work = msgspec.convert(json.loads(json.dumps(msgspec.to_builtins(self.work))), Work)
+        self.work = msgspec.convert(json.loads(json.dumps(msgspec.to_builtins(self.work))), ClaimTracking)
         now = self.branches(is_in_team=is_in_team)
         if not self.work.granted_on:
             self.work.pushes |= tracking.earlier_pushes(now, covered)

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from typing import Literal
 
 from synapse_git.changes.uncommitted import moves
-from synapse_git.changes.uncommitted.checkout_work import Work, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, written_by
 from synapse_git.changes.undo.request import UndoRequest
 from synapse_git.history.lines.writers import YOU
 from synapse_git.repo.checkout import Checkout
@@ -55,7 +55,7 @@ class _ChosenFiles:
     def __init__(self, ctx: CheckContext, here: Checkout, paths: Sequence[str]) -> None:
         self._ctx = ctx
         self._here = here
-        self._work = Work.of(ctx.recorder(here))
+        self._work = CheckoutChanges.of(ctx.recorder(here))
         self._work.set_viewpoint(ctx.view)
         self._files = list(filter(None, map(self._work.file, paths)))
 

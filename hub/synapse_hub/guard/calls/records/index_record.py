@@ -5,7 +5,7 @@ from contextlib import suppress
 
 from synapse_git.base.errors import CheckoutError
 from synapse_git.changes.uncommitted import index_only
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.guard.calls.hook_run import HookRun
 from synapse_hub.guard.calls.intent.call_intent import Intent
@@ -41,8 +41,8 @@ class IndexRecord:
             with suppress(CheckoutError):
                 index_only.end_call(self._work_in(here), self._agent, self._call_id)
 
-    def _work_in(self, here: Checkout) -> Work:
-        return Work.of(self._work.checkout(here).recorder)
+    def _work_in(self, here: Checkout) -> CheckoutChanges:
+        return CheckoutChanges.of(self._work.checkout(here).recorder)
 
 
 def _may_change_only_index(step: Step) -> bool:

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from synapse_git.agents import agent_names, rights
 from synapse_git.agents.rights import Verb
 from synapse_git.base.claim_kinds import ClaimKind
-from synapse_git.changes.uncommitted.checkout_work import Work
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges
 from synapse_git.history import sharing
 from synapse_git.history.lines.writers import Writers
 from synapse_git.history.recording.recorder import Recorder
@@ -212,7 +212,7 @@ def _is_divisible(recorder: Recorder, path: str) -> bool:
     state = recorder.store.file(recorder.id, path)
     if state is None:
         return True
-    file = Work.of(recorder).file(path)
+    file = CheckoutChanges.of(recorder).file(path)
     # `runs` is None unless the owners are known line by line. A file is "filtered" if Git stores other content than the
     # user sees, as with a clean filter.
     return state.ownership.runs is not None and file is not None and not file.is_filtered

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.claimed_work.report import WorkReport
-from synapse_git.claimed_work.tracking import Branches, Push, Work
+from synapse_git.claimed_work.tracking import Branches, ClaimTracking, Push
 from synapse_git.repo import refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import in_tree
@@ -41,7 +41,7 @@ class WatchedClaim:
     """What is known of one claim's work. A scan holds ``lock``."""
 
     # By the common git dir of each clone. Only this field is stored on disk.
-    work_by_clone: dict[str, Work] = field(default_factory=dict)
+    work_by_clone: dict[str, ClaimTracking] = field(default_factory=dict)
     lock: threading.Lock = field(default_factory=threading.Lock)
 
     # ---- queues, which hooks fill without the lock, and the next scan empties ----
@@ -75,9 +75,9 @@ class WatchedClaim:
     # The last report that was sent, or None if it was refused.
     delivered_report: WorkReport | None = None
 
-    def work_in(self, common_dir: str) -> Work:
+    def work_in(self, common_dir: str) -> ClaimTracking:
         """Return the work in a clone. Add an empty record if there is none yet."""
-        return self.work_by_clone.setdefault(common_dir, Work())
+        return self.work_by_clone.setdefault(common_dir, ClaimTracking())
 
     def invalidate_scan(self) -> None:
         self.scan_inputs = None

@@ -6,13 +6,13 @@ from contextlib import suppress
 import msgspec
 
 from synapse_git.base.versioned_files import Format, NewerFile
-from synapse_git.claimed_work.tracking import Work
+from synapse_git.claimed_work.tracking import ClaimTracking
 from synapse_git.repo.branch_refs import LOCAL
 from synapse_hub.core.claim import TaskKey
 
 _FORMAT = Format(version=1, max_bytes=64 << 20)
 # The file lists each claim's key, with its work by the common git dir of each clone.
-_StoredClaims = list[tuple[TaskKey, dict[str, Work]]]
+_StoredClaims = list[tuple[TaskKey, dict[str, ClaimTracking]]]
 
 
 class WorkFile:
@@ -28,7 +28,7 @@ class WorkFile:
         self._lock = threading.Lock()
         self._saved: dict[TaskKey, object] = {}
 
-    def read(self) -> dict[TaskKey, dict[str, Work]]:
+    def read(self) -> dict[TaskKey, dict[str, ClaimTracking]]:
         """Return each claim's work by clone. A damaged file counts as empty."""
         stored = []
         with suppress(NewerFile, msgspec.ValidationError):
@@ -38,7 +38,7 @@ class WorkFile:
             self._set_in_memory(key, work_by_clone)
         return dict(stored)
 
-    def put(self, key: TaskKey, work_by_clone: dict[str, Work]) -> None:
+    def put(self, key: TaskKey, work_by_clone: dict[str, ClaimTracking]) -> None:
         """Save a claim's work, or forget the claim if it has none. A failure to write is ignored."""
         with self._lock, suppress(NewerFile, OSError):
             before = self._saved.get(key)
@@ -46,7 +46,7 @@ class WorkFile:
             if before != self._saved.get(key):
                 _FORMAT.write(self._path, {"claims": [*self._saved.items()]})
 
-    def _set_in_memory(self, key: TaskKey, work_by_clone: dict[str, Work]) -> None:
+    def _set_in_memory(self, key: TaskKey, work_by_clone: dict[str, ClaimTracking]) -> None:
         if not work_by_clone:
             self._saved.pop(key, None)
             self.branches.pop(key, None)

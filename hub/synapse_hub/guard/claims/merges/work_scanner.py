@@ -18,7 +18,7 @@ from synapse_git.base.constants import MAX_NAMED_CONFLICTS
 from synapse_git.base.repo_paths import WirePath
 from synapse_git.claimed_work import reporting, tracking
 from synapse_git.claimed_work.report import WorkReport
-from synapse_git.claimed_work.tracking import Branches, TipElsewhere, Work
+from synapse_git.claimed_work.tracking import Branches, ClaimTracking, TipElsewhere
 from synapse_git.repo import checkout, guard_settings, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.checkouts.changed_paths import in_tree
@@ -248,7 +248,7 @@ def _add_queued_work(watched: WatchedClaim) -> None:
         watched.invalidate_scan()
 
 
-def _tips_in_other_clones(watched: WatchedClaim, own_work: Work) -> set[TipElsewhere]:
+def _tips_in_other_clones(watched: WatchedClaim, own_work: ClaimTracking) -> set[TipElsewhere]:
     tips = set[TipElsewhere]()
     for clone, work in watched.work_by_clone.items():
         if work is not own_work and os.path.isdir(clone):
@@ -256,7 +256,7 @@ def _tips_in_other_clones(watched: WatchedClaim, own_work: Work) -> set[TipElsew
     return tips
 
 
-def _is_work_only_in_report(claim: Claim, found: Findings, deleted_work: Sequence[Work]) -> bool:
+def _is_work_only_in_report(claim: Claim, found: Findings, deleted_work: Sequence[ClaimTracking]) -> bool:
     """Return true if the claim's last report must stay in force, because this machine lacks the reported work.
 
     Either the clones with the work were deleted, or another agent has handed the claim over. The report then stays
@@ -269,13 +269,13 @@ def _is_work_only_in_report(claim: Claim, found: Findings, deleted_work: Sequenc
     return is_only_in_deleted_clones or is_only_with_previous_holder
 
 
-def _is_all_merged(found: Findings, deleted_work: Sequence[Work]) -> bool:
+def _is_all_merged(found: Findings, deleted_work: Sequence[ClaimTracking]) -> bool:
     """Return true if there was work, and all of it is known to be merged."""
     has_work_left = found.unmerged or found.uncommitted or deleted_work
     return bool(found.changed) and not has_work_left
 
 
-def _may_lack_work(last_report: WorkReport, deleted_work: Sequence[Work]) -> bool:
+def _may_lack_work(last_report: WorkReport, deleted_work: Sequence[ClaimTracking]) -> bool:
     """Return true if the merge of the files in ``last_report`` would not prove that all work is merged."""
     was_in_several_clones = len(deleted_work) > 1
     had_further_work = any(work.has_further_work for work in deleted_work)

@@ -7,7 +7,7 @@ commits that earlier commands of the same command line would make.
 from collections.abc import Collection, Iterator
 from functools import partial
 
-from synapse_git.changes.uncommitted.checkout_work import Work, written_by
+from synapse_git.changes.uncommitted.checkout_work import CheckoutChanges, written_by
 from synapse_git.merging.trial_merge import CommitFile
 from synapse_git.repo import partial_clones
 from synapse_git.repo.checkout import Checkout
@@ -39,7 +39,7 @@ def _committed_work(ctx: CheckContext, root: str) -> Iterator[CommitFile]:
     here = ctx.checkout(root)
     if here is None:
         return
-    work = Work.of(ctx.recorder(here))
+    work = CheckoutChanges.of(ctx.recorder(here))
     work.set_viewpoint(ctx.view)
     files = {file.path: file for file in work.files() if file.mode != GITLINK}
     is_own = written_by(ctx.agent)
