@@ -25,8 +25,8 @@ settings.register_profile("patient", deadline=None, derandomize=not LONG, suppre
 settings.load_profile("patient")
 
 _MEMORY = "/dev/shm"
-# The free space that /dev/shm must have: four times the size of the files that a run leaves behind.
-_ROOM_BYTES = 2 << 30
+# The free space that /dev/shm must have. The tests that install packages need about 4 GB at a time.
+_ROOM_BYTES = 8 << 30
 # A worker takes a whole file at a time. Long files start first, so that the run ends with short ones on all cores.
 _LONG_FIRST = (
     "tests/simulated_days/test_days.py",
@@ -81,6 +81,26 @@ def _quick_hubs() -> Iterator[set[int]]:
     """Fork hubs from a preloaded process. Otherwise most tests would spend their time starting a hub."""
     with forked_hubs(stretched_deadlines.FACTOR) as hubs:
         yield hubs
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _used_folders(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Path]]:
+    """Empty the listed folders after a file's last test, if they are in memory. Those of a whole run would fill it.
+
+    The folders themselves stay, so that pytest does not give a later test the same path.
+    """
+    folders: list[Path] = []
+    yield folders
+    if tmp_path_factory.getbasetemp().is_relative_to(_MEMORY):
+        for folder in folders:
+            shutil.rmtree(folder, ignore_errors=True)
+            folder.mkdir(exist_ok=True)
+
+
+@pytest.fixture
+def tmp_path(tmp_path: Path, _used_folders: list[Path]) -> Path:
+    _used_folders.append(tmp_path)
+    return tmp_path
 
 
 @pytest.fixture(scope="module", autouse=True)
