@@ -40,14 +40,14 @@ class Waiter(msgspec.Struct, frozen=True):
 
     Attributes:
         stalled: the holders that cannot release their own claims while this request waits.
-        owners: the holders that this request waits for.
+        holders: the holders that this request waits for.
         tasks: the tasks whose claims must end first.
     """
 
     stalled: frozenset[str]
     deadline: Deadline
     refusal: Refusal
-    owners: frozenset[str]
+    holders: frozenset[str]
     tasks: frozenset[TaskKey]
 
 
@@ -77,27 +77,27 @@ class WaitQueue[T: Hashable]:
         stalled = _stalled_by(command)
         # Two kinds of claims end even if their holder is waiting, and so cannot cause a deadlock: a revoked claim, and
         # the claim that `synapse-git with` holds while its command runs.
-        owners = frozenset(
-            conflict.claim.process or conflict.claim.owner
+        holders = frozenset(
+            conflict.claim.process or conflict.claim.holder
             for conflict in refusal.conflicts
             if not conflict.claim.revoked and conflict.claim.kind is not ClaimKind.COMMAND
         )
-        if self._waits_for(owners, stalled):
-            owner = refusal.conflicts[0].claim.owner
-            return Refusal("WAIT_CYCLE", *refusals.wait_cycle(command.agent, owner), refusal.conflicts)
+        if self._waits_for(holders, stalled):
+            holder = refusal.conflicts[0].claim.holder
+            return Refusal("WAIT_CYCLE", *refusals.wait_cycle(command.agent, holder), refusal.conflicts)
         if len(self._waiters) >= MAX_WAITERS and one not in self._waiters:
             return Refusal("QUOTA_EXCEEDED", f"{MAX_WAITERS} claims wait already", "Try again later")
         tasks = frozenset(conflict.claim.key for conflict in refusal.conflicts)
-        self._waiters[one] = Waiter(stalled, deadline, refusal, owners, tasks)
+        self._waiters[one] = Waiter(stalled, deadline, refusal, holders, tasks)
         return None
 
-    def _waits_for(self, owners: Iterable[str], stalled: frozenset[str]) -> bool:
-        """Return true if any of ``owners`` is in ``stalled``, or waits for one of them, even indirectly."""
+    def _waits_for(self, holders: Iterable[str], stalled: frozenset[str]) -> bool:
+        """Return true if any of ``holders`` is in ``stalled``, or waits for one of them, even indirectly."""
         seen: set[str] = set()
-        pending = set(owners)
+        pending = set(holders)
         while pending and stalled.isdisjoint(pending):
             seen |= pending
-            waited_for = (waiter.owners for waiter in self._waiters.values() if waiter.stalled & pending)
+            waited_for = (waiter.holders for waiter in self._waiters.values() if waiter.stalled & pending)
             pending = set().union(*waited_for) - seen
         return bool(pending)
 

@@ -473,6 +473,6 @@ def _task_freed_by(state: State, event: Event) -> TaskKey | None:
 
 def _blocks_as_much(before: Claim, claim: Claim) -> bool:
     """Return true if ``claim`` still blocks others from everything that its previous version ``before`` did."""
-    if (before.owner, before.worktree) != (claim.owner, claim.worktree):
+    if (before.holder, before.worktree) != (claim.holder, claim.worktree):
         return False
     return not claim.paths or set(before.scope()) <= set(claim.scope())

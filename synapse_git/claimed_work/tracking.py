@@ -7,7 +7,8 @@ Ana claims ``src/``, and so becomes the claim's "holder". The claim's "work" is 
 - on any other branch on which she commits afterwards.
 
 The "base" of a branch is the long-lived branch, such as main, that it will be merged into. A merged branch looks just
-like a new one, and it is often deleted. So `ClaimTracking` remembers each branch as it was when it last had unmerged work.
+like a new one, and it is often deleted. So `ClaimTracking` remembers each branch as it was when it last had unmerged
+work.
 
 Paths are spelled as in Git. Functions may raise `CheckoutError`.
 """

@@ -61,7 +61,7 @@ GIVES_LIVE_TASKS_AWAY = breakage(
     (
         "hub/synapse_hub/core/grant_claim.py",
         "if held and not is_same_holder(held, command.agent, command.process):",
-        "if held and not held.owner:",
+        "if held and not held.holder:",
     ),
 )
 LOWERS_WATERMARKS = breakage(

@@ -128,7 +128,7 @@ def _missing(state: State, seen: Sequence[Acknowledged]) -> list[str]:
     for at, a in enumerate(claims):
         for b in claims[at + 1 :]:
             both = ((parts(str(x)), parts(str(y))) for x in a.paths for y in b.paths)
-            if a.owner != b.owner and any(overlapping(x, y) for x, y in both):
+            if a.holder != b.holder and any(overlapping(x, y) for x, y in both):
                 wrong.append(f"{a.task_id} and {b.task_id} are both granted")
     return wrong[:5]
 

@@ -72,7 +72,7 @@ def test_inv_cr_2_a_handoff_moves_everything_at_once(tmp_path: Path) -> None:
         assert rig.reason(give("t1", "ana", before["epoch"])) == "NOT_OWNER"
         assert rig.reason(take("t2", "ana")) == "SCOPE_CONFLICT"
     with running(tmp_path) as rig:
-        assert rig.hub.state.claims["", "t1"].owner == "ben"
+        assert rig.hub.state.claims["", "t1"].holder == "ben"
 
 
 def test_inv_cr_2_a_handoff_is_refused_if_it_would_create_an_overlap(tmp_path: Path) -> None:
@@ -205,7 +205,7 @@ def test_a_wait_ends_on_timeout_disconnection_or_hub_shutdown(tmp_path: Path) ->
         gone.there = False
         rig.answer(give("t1"))
         settle(rig)
-        assert last.word == "granted" and "w2" not in {claim.owner for claim in rig.hub.state.claims.values()}
+        assert last.word == "granted" and "w2" not in {claim.holder for claim in rig.hub.state.claims.values()}
         stopped = Asker(rig, take("w4", "w4"), 900)
         assert stopped.word == "waiting"
     assert stopped.word == "SCOPE_CONFLICT"

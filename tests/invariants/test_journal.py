@@ -80,7 +80,7 @@ def test_inv_ja_2_a_commit_that_raised_but_happened_is_found_on_the_disk(tmp_pat
         FailingStore.fail = "after"
         assert rig.reason(keyed(take("t1"))) == "JOURNAL_UNAVAILABLE"
         rig.answer(wait_until_granting(rig.hub))
-        assert rig.hub.state.claims["", "t1"].owner == "ana"
+        assert rig.hub.state.claims["", "t1"].holder == "ana"
         assert rig.answer(keyed(take("t1")))["replayed"] is True
         assert rig.reason(take("t1", "ben")) == "LEASE_LIVE"
     assert engine or (tmp_path / "journal.db.suspect").exists()

@@ -18,12 +18,12 @@ FORCE = {"agent": "ben", "force": True, "reason_text": "gone"}
 def holding(paths=("a", "b", "src"), **fields):
     """Return a state in which Ana holds ``paths`` for the task t until the time 1000."""
     lease = {"ttl_s": 1000.0, "epoch": 7, "granted_at": 0.0, "lease_expires_at": 1000.0}
-    fields = {"owner": "ana", "principal": "uid:1", **lease, **fields}
+    fields = {"holder": "ana", "principal": "uid:1", **lease, **fields}
     return with_claim(State(), KEY, Claim(namespace="p", task_id="t", worktree="", paths=paths, **fields))
 
 
 def on_a_member():
-    return holding(owner="m/ana", principal="m/uid:1")
+    return holding(holder="m/ana", principal="m/uid:1")
 
 
 def release(state, *paths, agent="ana", **fields):

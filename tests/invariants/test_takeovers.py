@@ -27,7 +27,9 @@ class Owner(Core):
 
     def holders(self, path=BOAT):
         claims = self.state.claims.values()
-        return [claim.owner for claim in claims if claim.covered([path]) and claim.live(self.now) and not claim.revoked]
+        return [
+            claim.holder for claim in claims if claim.covered([path]) and claim.live(self.now) and not claim.revoked
+        ]
 
 
 @pytest.fixture

@@ -239,14 +239,14 @@ class CoreMachine(RuleBasedStateMachine):
         self.now += 10_000.0
         self.do(ExpireDue(tasks=tuple(sorted(self.state.claims))))
         assert (
-            not self.state.claims and not self.state.trees and not self.state.by_owner and not self.state.by_principal
+            not self.state.claims and not self.state.trees and not self.state.by_holder and not self.state.by_principal
         )
 
 
 def seen(claim: Claim) -> tuple[Any, ...]:
     """Return the fields of a claim that the model also has."""
     return (
-        claim.owner, claim.principal, claim.worktree, claim.lease_expires_at,
+        claim.holder, claim.principal, claim.worktree, claim.lease_expires_at,
         claim.epoch, claim.version, claim.status, claim.checkpoint,
     )  # fmt: skip
 

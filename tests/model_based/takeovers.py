@@ -174,7 +174,7 @@ class TakeoverMachine(CoreMachine):
     def may_take(self, state, command):
         # A revoked claim keeps its task and its files until its holder's machine has heard of its end.
         for claim in state.claims.values():
-            stands_in_the_way = claim.owner != command.agent and not set(claim.paths).isdisjoint(command.paths)
+            stands_in_the_way = claim.holder != command.agent and not set(claim.paths).isdisjoint(command.paths)
             if claim.revoked and claim.live(self.now) and (claim.task_id == command.task_id or stands_in_the_way):
                 return False
         builds_on = {line.path: set(line.builds_on) for line in getattr(command, "lines", ())}
@@ -195,7 +195,7 @@ class TakeoverMachine(CoreMachine):
             if line:
                 hers = before.claims[key_of(line[-1].person)]
                 line[-1] = line[-1]._replace(epoch=hers.epoch, ends_at=hers.lease_expires_at)
-                rest = self.claim_of(hers.owner)
+                rest = self.claim_of(hers.holder)
                 assert not rest or before.epoch < rest.epoch < self.claim_of(command.agent).epoch
             self.lines[path] = [*line[-MAX_EARLIER_HOLDERS:], _Holding(command.agent, versions.get(path, ()))]
 
@@ -221,10 +221,10 @@ class TakeoverMachine(CoreMachine):
         """A file has at most one holder, whose claim knows her versions and the holders before her."""
         for path, line in self.lines.items():
             claims = [claim for person in PEOPLE if (claim := self.claim_of(person)) and path in claim.paths]
-            assert [claim.owner for claim in claims] == [one.person for one in line[-1:]]
+            assert [claim.holder for claim in claims] == [one.person for one in line[-1:]]
             for claim in claims:
                 parts = [*(part for part in claim.earlier if path in part.paths), claim]
-                found = [(part.owner, part.line_of(path).versions if part.line_of(path) else ()) for part in parts]
+                found = [(part.holder, part.line_of(path).versions if part.line_of(path) else ()) for part in parts]
                 assert found == [(one.person, one.versions) for one in line]
 
     def teardown(self):

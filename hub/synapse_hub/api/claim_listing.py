@@ -107,7 +107,7 @@ def _granted_by(services: Services, key: TaskKey) -> str:
 def _candidates(state: State, wanted: dict[str, str]) -> Iterable[TaskKey]:
     """Return the keys of the claims that may match the filters. Use an index, if one applies, to avoid a full scan."""
     if "agent" in wanted:
-        return state.by_owner.get(wanted["agent"], ())
+        return state.by_holder.get(wanted["agent"], ())
     if wanted.get("worktree"):
         # The claims of a checkout are indexed under ``("", worktree)``, whatever their namespace.
         return path_index.keys(state.tree(("", wanted["worktree"])))
@@ -118,7 +118,7 @@ def _candidates(state: State, wanted: dict[str, str]) -> Iterable[TaskKey]:
 
 
 def _matches(claim: Claim, wanted: dict[str, str]) -> bool:
-    fields = {"namespace": claim.namespace, "worktree": claim.worktree, "agent": claim.owner, "task_id": claim.task_id}
+    fields = {"namespace": claim.namespace, "worktree": claim.worktree, "agent": claim.holder, "task_id": claim.task_id}
     return wanted.items() <= fields.items()
 
 

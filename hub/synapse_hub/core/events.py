@@ -2,8 +2,8 @@
 
 Every later release must be able to read these kinds and fields, so a new field needs a default.
 
-The "owner" of a claim is the agent that holds it. The "owner" of a namespace (a project) is the one hub in a team that
-grants its claims. The "guard" is the part of the hub that checks edits, commits and other changes before they happen.
+The "owner" of a namespace (a project) is the one hub in a team that grants its claims.
+The "guard" is the part of the hub that checks edits, commits and other changes before they happen.
 An "epoch" is a fencing token, which rises with every grant of a claim.
 """
 
@@ -47,7 +47,7 @@ class Holder(msgspec.Struct, frozen=True, gc=False):
 
     namespace: str
     task_id: str
-    owner: str
+    agent: str = msgspec.field(name="owner")
 
     @property
     def kind(self) -> ClaimKind:
@@ -126,7 +126,7 @@ class ClaimReleased(EndEvent, frozen=True, tag="claim_released"):
     has ended because its work is in the base branch. With ``taken_by``, that colleague has taken its files over.
     """
 
-    owner: str
+    holder: str = msgspec.field(name="owner")
     by: str
     forced: bool = False
     reason_text: str = ""
@@ -163,7 +163,7 @@ class CheckpointSaved(TaskEvent, frozen=True, tag="checkpoint_saved"):
 class LeaseExpired(EndEvent, frozen=True, tag="lease_expired"):
     """A claim has ended because its lease ran out. Spec: INV-LL-2."""
 
-    owner: str
+    holder: str = msgspec.field(name="owner")
     epoch: int
 
 
@@ -186,7 +186,7 @@ def released(claim: Claim, now: float) -> ClaimReleased:
 
     The event drops the checkpoint here, because the checkpoint moves with the claim.
     """
-    return event_from(ClaimReleased, claim, now, by=claim.owner)
+    return event_from(ClaimReleased, claim, now, by=claim.holder)
 
 
 def ended(claim: Claim, now: float) -> ClaimReleased:
@@ -194,7 +194,7 @@ def ended(claim: Claim, now: float) -> ClaimReleased:
 
     If the claim has a checkpoint, the release is marked as forced, because only a forced release keeps the checkpoint.
     """
-    return event_from(ClaimReleased, claim, now, by=claim.owner, forced=claim.checkpoint is not None)
+    return event_from(ClaimReleased, claim, now, by=claim.holder, forced=claim.checkpoint is not None)
 
 
 class GuardDenied(AuditEvent, frozen=True, tag="guard_denial"):
@@ -474,7 +474,7 @@ class ClaimRevoked(EndEvent, frozen=True, tag="claim_revoked"):
     in `ClaimReleased`.
     """
 
-    owner: str
+    holder: str = msgspec.field(name="owner")
     epoch: int
     by: str
     reason_text: str

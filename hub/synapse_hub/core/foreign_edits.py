@@ -58,7 +58,7 @@ class EditFinding(msgspec.Struct, frozen=True):
     @property
     def foreign(self) -> bool:
         """Whether the writer is unknown, or somebody other than the claim's holder."""
-        return self.agent != self.claim.owner
+        return self.agent != self.claim.holder
 
 
 class JudgedCheckout(msgspec.Struct, frozen=True):
@@ -125,14 +125,14 @@ def _attribute_change(checkout: JudgedCheckout, seen: SeenChange, claim: Claim) 
         return None
     suspects = seen.agents or checkout.activity.announcers(seen.path, seen.at)
     # The change is the holder's if the holder, its parent or its subagent may have made it, or nobody else works here.
-    if any(agent_names.related(agent, claim.owner) for agent in suspects) or checkout.present == {claim.owner}:
-        return EditFinding(seen, claim, claim.owner)
+    if any(agent_names.related(agent, claim.holder) for agent in suspects) or checkout.present == {claim.holder}:
+        return EditFinding(seen, claim, claim.holder)
     # The user holds the claim, and nobody announced the edit. If all other agents here have hooks, they would have
     # announced it, so the user made it.
-    if claim.owner == checkout.person and not suspects and all(map(_has_hooks, checkout.present - {claim.owner})):
-        return EditFinding(seen, claim, claim.owner)
+    if claim.holder == checkout.person and not suspects and all(map(_has_hooks, checkout.present - {claim.holder})):
+        return EditFinding(seen, claim, claim.holder)
     agent = min(suspects) if len(suspects) == 1 else UNKNOWN
-    may_be_own = not suspects and not seen.restored and checkout.edits_unannounced(claim.owner)
+    may_be_own = not suspects and not seen.restored and checkout.edits_unannounced(claim.holder)
     return EditFinding(seen, claim, agent, may_be_own)
 
 
@@ -146,7 +146,7 @@ def evidence(place: JudgedCheckout, findings: Iterable[EditFinding]) -> list[Rec
     groups: dict[tuple[str, str, bool], list[EditFinding]] = {}
     for finding in findings:
         if finding.foreign:
-            groups.setdefault((finding.agent, finding.claim.owner, finding.may_be_own), []).append(finding)
+            groups.setdefault((finding.agent, finding.claim.holder, finding.may_be_own), []).append(finding)
     return [
         RecordEvent(
             ForeignEditSeen(
@@ -158,8 +158,8 @@ def evidence(place: JudgedCheckout, findings: Iterable[EditFinding]) -> list[Rec
                 paths=tuple(to_wire(edit.seen.path) for edit in group[:MAX_NAMED_CONFLICTS]),
                 paths_total=len(group),
                 may_be_own=may_be_own,
-                holders=tuple(dict.fromkeys(Holder(*edit.claim.key, owner) for edit in group))[:MAX_NAMED_CONFLICTS],
+                holders=tuple(dict.fromkeys(Holder(*edit.claim.key, holder) for edit in group))[:MAX_NAMED_CONFLICTS],
             )
         )
-        for (agent, owner, may_be_own), group in groups.items()
+        for (agent, holder, may_be_own), group in groups.items()
     ]

@@ -45,8 +45,8 @@ def _notices(earlier: Claim, granted: Claim, paths: Sequence[str]) -> Iterator[O
     # A team's owner knows a member's agents as `MACHINE/NAME`. The readers are on that machine, so show only NAME.
     machine = peer_of(granted.principal)
     prefix = f"{machine}/" if machine else ""
-    earlier_holder = earlier.owner.removeprefix(prefix)
-    new_holder = granted.owner.removeprefix(prefix)
+    earlier_holder = earlier.holder.removeprefix(prefix)
+    new_holder = granted.holder.removeprefix(prefix)
     if earlier_holder == new_holder:
         return
     files = texts.few([repo_paths.show(path) for path in paths])

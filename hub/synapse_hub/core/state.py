@@ -4,8 +4,7 @@
 the journal rebuilds the same state (Spec: INV-RR-1), and a reader can keep using the version that it has.
 
 A claim is a lease on paths, keyed by namespace and task id. It applies in one "tree", which is usually a checkout (see
-`claim.tree_key`). Its "owner" is the agent that holds it, and its "principal" is the user whose quota it counts
-against.
+`claim.tree_key`). Its "principal" is the user whose quota it counts against.
 """
 
 from collections.abc import Iterable, Iterator
@@ -61,7 +60,7 @@ class State(msgspec.Struct, frozen=True):
     epoch: int = 0
     claims: Map[TaskKey, Claim] = Map()
     trees: Map[TreeKey, path_index.Node] = Map()
-    by_owner: Groups = Map()
+    by_holder: Groups = Map()
     by_principal: Groups = Map()
     worktrees: Map[str, events.WorktreeRegistered] = Map()
     answers: ExpiringMap[AnswerKey, Answer] = ExpiringMap()
@@ -80,8 +79,8 @@ class State(msgspec.Struct, frozen=True):
         return self.trees.get(key, path_index.EMPTY)
 
     def holders(self, tree: TreeKey) -> Iterator[str]:
-        """Yield the owner of each claim in a tree, once for each path."""
-        return (self.claims[key].owner for key in path_index.overlapping(self.tree(tree), ""))
+        """Yield the holder of each claim in a tree, once for each path."""
+        return (self.claims[key].holder for key in path_index.overlapping(self.tree(tree), ""))
 
     def live(self, key: TaskKey, now: float) -> Claim | None:
         """Return the claim on a task, or None if its lease has run out, even before that is recorded."""
@@ -94,7 +93,7 @@ class State(msgspec.Struct, frozen=True):
 
     def owned(self, agent: str, now: float) -> Iterator[Claim]:
         """Yield the live claims of ``agent``, except revoked ones."""
-        for key in self.by_owner.get(agent, Map()):
+        for key in self.by_holder.get(agent, Map()):
             if (claim := self.live(key, now)) and not claim.revoked:
                 yield claim
 
@@ -107,14 +106,14 @@ class State(msgspec.Struct, frozen=True):
         """Return a lower bound on the holder's idle time in seconds; 0 if that is under `QUIET_HOLDER_SECONDS`."""
         # A holder whose session is connected does not count as idle. The idle time of any other is estimated from the
         # lease's expiry. That fails for a revoked claim, whose expiry was moved.
-        if claim.owner in self.names.live or claim.revoked:
+        if claim.holder in self.names.live or claim.revoked:
             return 0.0
         # A lease that awaits another hub's confirmation is shorter than `ttl_s`, so do not go back beyond its grant.
         extended_at = max(claim.lease_expires_at - claim.ttl_s, claim.granted_at)
         # Activity extends a lease only after part of it has passed, so the holder may have been active until then.
         idle_since = extended_at + (1 - constants.EXTEND_BELOW_SHARE) * claim.ttl_s
         # If the holder's session has disconnected since the extension, use the time of the disconnect instead.
-        disconnected = self.names.absent.get(claim.owner)
+        disconnected = self.names.absent.get(claim.holder)
         if disconnected and disconnected[0] >= extended_at:
             idle_since = disconnected[0]
         idle_s = now - idle_since
@@ -204,7 +203,7 @@ def _change(state: State, event: events.Event) -> State:  # noqa: C901 - one cas
 
 def _grant(state: State, claim: Claim) -> State:
     capacity = constants.MAX_REMEMBERED_NAMES
-    principals = state.principals.put(claim.owner, claim.granted_at, claim.principal, capacity=capacity)
+    principals = state.principals.put(claim.holder, claim.granted_at, claim.principal, capacity=capacity)
     checkpoints, failed_runs = state.checkpoints.without(claim.key), state.failed_runs.without(claim.key)
     state = replace(state, principals=principals, checkpoints=checkpoints, failed_runs=failed_runs)
     return with_claim(state, claim.key, claim)
@@ -231,7 +230,9 @@ def with_claim(state: State, key: TaskKey, claim: Claim | None) -> State:
         epoch=max(state.epoch, claim.epoch) if claim else state.epoch,
         claims=claims,
         trees=trees,
-        by_owner=_regrouped(state.by_owner, key, previous.owner if previous else None, claim.owner if claim else None),
+        by_holder=_regrouped(
+            state.by_holder, key, previous.holder if previous else None, claim.holder if claim else None
+        ),
         by_principal=_regrouped(
             state.by_principal, key, previous.principal if previous else None, claim.principal if claim else None
         ),

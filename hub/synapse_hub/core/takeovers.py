@@ -35,7 +35,7 @@ def decide_takeover(state: State, command: TakeOver, now: float) -> Outcome:
     wanted = lines.keys() & set(map(fold, command.paths or ()))
     events, parts, remaining = list[Event](), list[Claim](), state
     for held in state.live_in(tree_key(command.namespace, ""), now):
-        if machine_of(held.owner) == machine_of(command.agent):
+        if machine_of(held.holder) == machine_of(command.agent):
             continue
         listed = {path: fold(from_wire(path)) for path in held.paths}
         taken = [path for path, key in listed.items() if key in wanted and held.yields(key, lines[key].builds_on)]
@@ -57,7 +57,7 @@ def decide_takeover(state: State, command: TakeOver, now: float) -> Outcome:
     claim = replace(granted.claim, report=report, earlier=_latest(earlier))
     if not report.is_valid():
         return Refusal("INVALID_REQUEST", f"the lines for task {claim.task_id} are malformed or too large")
-    answer = claim.document() | {"taken_from": sorted({part.owner for part in parts})}
+    answer = claim.document() | {"taken_from": sorted({part.holder for part in parts})}
     return Decided([*events, *expiries, replace(granted, claim=claim)], answer)
 
 
@@ -72,7 +72,7 @@ def decide_release(state: State, command: ReleaseClaim, now: float) -> Outcome:
     given_up = set(held.paths) - set(rest.paths if rest else ())
     for part in _last_holders(narrowed_to(held, [*given_up], held.epoch).earlier):
         # Ana has taken her file back from Ben, whose part was dropped since. Her release must not return it to her.
-        is_own = machine_of(part.owner) == machine_of(held.owner)
+        is_own = machine_of(part.holder) == machine_of(held.holder)
         if not is_own and (claim := _returned(state, part, now)):
             events.append(ClaimGranted(at=now, claim=claim, cause="returned"))
             state = apply(state, events[-1])
@@ -130,14 +130,14 @@ def _last_holders(earlier: Sequence[Claim]) -> Iterator[Claim]:
 def _returned(state: State, part: Claim, now: float) -> Claim | None:
     """Return an earlier holder's claim with ``part`` in it again, or None if the files cannot go back."""
     paths = tuple(map(from_wire, part.paths))
-    conflicts, expired = grant_claim.find_conflicts(state, part.owner, part.namespace, "", paths, now, part.key)
+    conflicts, expired = grant_claim.find_conflicts(state, part.holder, part.namespace, "", paths, now, part.key)
     if not part.live(now) or conflicts or expired:
         return None
     rest = state.claims.get(part.key)
     if rest is None:
         return replace(part, epoch=state.epoch + 1)
     united = (*rest.paths, *_other_paths(part, rest.paths))
-    if not rest.live(now) or rest.revoked or rest.owner != part.owner or len(united) > MAX_DECLARED_PATHS:
+    if not rest.live(now) or rest.revoked or rest.holder != part.holder or len(united) > MAX_DECLARED_PATHS:
         return None
     report = rest.report.joined(part.report).shortened() if rest.report and part.report else rest.report
     return replace(rest, paths=united, epoch=state.epoch + 1, report=report, earlier=(*rest.earlier, *part.earlier))

@@ -34,11 +34,11 @@ def for_lost_claims(replaced: State, restored: State) -> Iterator[MessageSent]:
             continue
         if text := notices.taken_by_hub(replaced, claim, _REASON):
             body = text.encode()[:MAX_MESSAGE_BYTES].decode(errors="ignore")
-            yield MessageSent(at=now, sender=HUB_AGENT, to=claim.owner, body=body)
+            yield MessageSent(at=now, sender=HUB_AGENT, to=claim.holder, body=body)
 
 
 def _is_kept(claim: Claim, in_backup: Claim | None) -> bool:
     """Return true if the backup's claim has the same holder and worktree as ``claim``, and all of its paths."""
-    if in_backup is None or (in_backup.owner, in_backup.worktree) != (claim.owner, claim.worktree):
+    if in_backup is None or (in_backup.holder, in_backup.worktree) != (claim.holder, claim.worktree):
         return False
     return set(claim.scope()) <= set(in_backup.scope())

@@ -120,7 +120,7 @@ def _is_at_hand(change: UnmergedChange, of_file: Sequence[UnmergedChange]) -> bo
 
 
 def _held(made: ChangesByPath, changed: Iterable[FileAtRisk], known: ProjectClaims) -> Iterator[Alert]:
-    colleagues = ClaimsByPath(claim for claim in known.claims if machine_of(claim.owner) and not claim.revoked)
+    colleagues = ClaimsByPath(claim for claim in known.claims if machine_of(claim.holder) and not claim.revoked)
     proved = {claim.key: set(known.proved_of(claim)) for claim in known.claims}
     for file in (*(FileAtRisk.of(changes[0]) for changes in made.values()), *changed):
         versions = {*change.versions for change in made.get(file.path, ())}
@@ -129,12 +129,12 @@ def _held(made: ChangesByPath, changed: Iterable[FileAtRisk], known: ProjectClai
             goes_on_from_ours = line is not None and bool(versions) and versions <= set(line.builds_on)
             if file.path in proved[claim.key] or goes_on_from_ours:
                 continue
-            problem = f"claimed by {texts.safe(claim.owner)}"
+            problem = f"claimed by {texts.safe(claim.holder)}"
             if changes := made.get(file.path):
                 advice = "Your commit will be refused, so ask the holder"
                 yield _with_way_out(changes[0], AlertCause.HELD, problem, advice)
             else:
-                send = f"synapse-git send --to {texts.shell(claim.owner)} TEXT"
+                send = f"synapse-git send --to {texts.shell(claim.holder)} TEXT"
                 advice = f"Your commit will be refused, so ask first: {send}"
                 yield file.alert(AlertCause.HELD, problem, advice)
 

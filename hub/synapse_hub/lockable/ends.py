@@ -55,7 +55,7 @@ def explained(ends: Sequence[ClaimEnd], messages: Sequence[MessageSent]) -> list
 def _explained(end: ClaimEnd, messages: Iterable[MessageSent]) -> ClaimEnd:
     if end.notice or end.cause not in (EndCause.UNKNOWN, EndCause.EXPIRED):
         return end
-    by_cause = {notices.cause_of_end(one, end.claim): one for one in messages if one.to == end.claim.owner}
+    by_cause = {notices.cause_of_end(one, end.claim): one for one in messages if one.to == end.claim.holder}
     for cause in (EndCause.FORCED, EndCause.EXPIRED, EndCause.MERGED, EndCause.FORGOTTEN):
         if cause in by_cause:
             return replace(end, cause=cause, notice="" if cause is EndCause.MERGED else by_cause[cause].body)

@@ -74,7 +74,7 @@ class ClaimEnd(msgspec.Struct, frozen=True):
     @property
     def is_alarming(self) -> bool:
         """Whether the user has lost a claim of her own. An agent reads its messages, and `run` reports its loss."""
-        return bool(self.notice) and self.claim.owner == agent_names.person() and not self.claim.process
+        return bool(self.notice) and self.claim.holder == agent_names.person() and not self.claim.process
 
 
 class Replaced(msgspec.Struct, frozen=True):

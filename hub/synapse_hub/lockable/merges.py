@@ -61,7 +61,7 @@ class MergeRecord:
         """Return a value that changes whenever the owner may have something new to say about the changed files."""
         changes = self._clones.changes()
         # A version is recorded just before its file leaves a colleague's claim, which changes that claim's epoch.
-        of_colleagues = (claim for claim in word.claims if claim.kind.is_lasting and machine_of(claim.owner))
+        of_colleagues = (claim for claim in word.claims if claim.kind.is_lasting and machine_of(claim.holder))
         grants = {(claim.key, claim.epoch, claim.revoked) for claim in of_colleagues} if changes else set()
         # An outdated change may have been replaced by somebody who never held the file.
         last_event = word.owners_seq if any(change.is_outdated for change in changes) else 0
@@ -106,7 +106,7 @@ class MergeRecord:
     def record_freed(self, step: FreeFiles, replaced: Mapping[ClaimPath, Collection[str]]) -> None:
         """Tell the owner the merged versions before their files are free, so that the next writer is warned."""
         # The holder's own machine knows what her merged versions have replaced. Another has only her report.
-        if machine_of(step.claim.owner):
+        if machine_of(step.claim.holder):
             replaced = {path: line.builds_on for path in step.paths if (line := step.claim.line_of(path))}
         base = step.claim.report.base if step.claim.report else ""
         self.record(base, {path: replaced.get(path, ()) for path in step.paths})

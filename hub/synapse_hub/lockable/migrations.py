@@ -75,7 +75,7 @@ def _lost(alert: Alert, namespace: str) -> ClaimEnd:
     claim = Claim(
         task_id="lost",
         namespace=namespace,
-        owner=agent_names.person(),
+        holder=agent_names.person(),
         principal="",
         worktree="",
         paths=(repo_paths.to_wire(alert.path),),

@@ -66,7 +66,7 @@ class ProjectClaims(NamedTuple):
     def own(self) -> list[Claim]:
         """The claims of this machine that protect files for longer than an edit."""
         lasting = (claim for claim in self.claims if claim.kind.is_lasting and not claim.revoked)
-        return [claim for claim in lasting if not machine_of(claim.owner)]
+        return [claim for claim in lasting if not machine_of(claim.holder)]
 
     @property
     def held(self) -> list[Claim]:
@@ -154,7 +154,7 @@ def plan(live: ChangesByPath, known: ProjectClaims) -> ClaimSteps:
 
     steps = ClaimSteps([], [*_takes(live, known)], [], [], [*_drops(by_folded, known)])
     for claim in known.claims:
-        if machine_of(claim.owner) and not claim.revoked and known.proved_of(claim):
+        if machine_of(claim.holder) and not claim.revoked and known.proved_of(claim):
             steps.proved.append(FreeFiles(claim, known.proved_of(claim), is_merged=True))
     for claim in known.held:
         changes = {path: by_folded.get(ClaimPath(fold(path)), []) for path in listed_paths(claim)}
@@ -205,7 +205,7 @@ def _takes(live: ChangesByPath, known: ProjectClaims) -> Iterator[TakeFiles]:
 def takes_over(changes: Sequence[UnmergedChange], on_path: Iterable[Claim]) -> bool:
     """Return true if a colleague holds a file, and its ``changes`` were made on all of her versions."""
     made_on = {*change.made_on for change in changes}
-    of_others = [claim for claim in on_path if machine_of(claim.owner) or claim.revoked]
+    of_others = [claim for claim in on_path if machine_of(claim.holder) or claim.revoked]
     return bool(of_others) and all(claim.yields(changes[0].path, made_on) for claim in of_others)
 
 
@@ -214,27 +214,27 @@ def _drops(by_folded: ChangesByPath, known: ProjectClaims) -> Iterator[DropFiles
     for claim in known.claims:
         for part in claim.earlier if not claim.revoked else ():
             gone = [path for path in listed_paths(part) if fold(path) not in by_folded and path not in known.undecided]
-            if paths := known.proved_of(part) if machine_of(part.owner) else (*gone, *known.proved_of(part)):
+            if paths := known.proved_of(part) if machine_of(part.holder) else (*gone, *known.proved_of(part)):
                 yield DropFiles(claim, part.epoch, paths)
 
 
 def _stands_in_the_way(claim: Claim, change: UnmergedChange) -> bool:
     """Return true if ``claim`` protects the change already, or keeps this machine from claiming its file."""
     # A revoked claim has ended, but it delays new grants until its holder's machine has heard of that.
-    if machine_of(claim.owner) or claim.revoked or claim.is_lockable:
+    if machine_of(claim.holder) or claim.revoked or claim.is_lockable:
         return True
     if claim.kind is not ClaimKind.EXPLICIT:
         return False
     # A person's claim protects her changes in all her checkouts. An agent's protects them only where it was taken.
     was_taken_there = not change.place.git_dir or change.place.worktree in (claim.worktree, claim.origin)
-    is_persons_shared_claim = not claim.worktree and not agent_names.is_session(claim.owner)
+    is_persons_shared_claim = not claim.worktree and not agent_names.is_session(claim.holder)
     return was_taken_there or is_persons_shared_claim
 
 
 def _room_in(claim: Claim | None) -> int:
     if claim is None:
         return MAX_DECLARED_PATHS
-    return 0 if claim.revoked or machine_of(claim.owner) else MAX_DECLARED_PATHS - len(claim.paths)
+    return 0 if claim.revoked or machine_of(claim.holder) else MAX_DECLARED_PATHS - len(claim.paths)
 
 
 def _renewal(claim: Claim, changes: ChangesByPath, known: ProjectClaims) -> Iterator[TakeFiles]:

@@ -135,7 +135,7 @@ class ProjectReconciler:
 
     def may_prove_more(self) -> bool:
         """Return true if a colleague's report or a ref has changed since the last plan."""
-        reported = [claim for claim in self.owner.claims() if claim.is_lockable and machine_of(claim.owner)]
+        reported = [claim for claim in self.owner.claims() if claim.is_lockable and machine_of(claim.holder)]
         reported = [claim for claim in reported if claim.report and claim.report.files and not claim.revoked]
         if not reported:
             return False
@@ -151,7 +151,7 @@ class ProjectReconciler:
     # ---- observe ----
 
     def _hear(self) -> OwnersWord:
-        holders = {claim.owner for claim in (*self.ledger.claims, *(end.claim for end in self.ledger.ends))}
+        holders = {claim.holder for claim in (*self.ledger.claims, *(end.claim for end in self.ledger.ends))}
         return self.owner.word(holders, self.ledger.seq)
 
     def _observe(self, word: OwnersWord, hints: Hints) -> None:
@@ -177,7 +177,7 @@ class ProjectReconciler:
             return
         stored, ahead_s = self.ledger, round(time.time() - self._services.hub.now())
         person, has_lockable = agent_names.person(), bool(self.clones.with_lockable)
-        own = [claim for claim in ProjectClaims(word.claims).own if has_lockable or claim.owner == person]
+        own = [claim for claim in ProjectClaims(word.claims).own if has_lockable or claim.holder == person]
         own = [replace(claim.shifted(ahead_s), report=None, checkpoint=None) for claim in own]
         ended = ends.between(stored.claims, own, stored.protected, time.time())
         stored.ends = ends.explained([*stored.ends, *ended], word.messages)
@@ -203,7 +203,7 @@ class ProjectReconciler:
         return word.claims, word.is_current, question, of_clones, refs, users, self._announced, [*self.ledger.ends]
 
     def _users_files(self, word: OwnersWord) -> list[FileAtRisk]:
-        may_alert = any(machine_of(claim.owner) for claim in word.claims) or self.ledger.ends
+        may_alert = any(machine_of(claim.holder) for claim in word.claims) or self.ledger.ends
         return self._around.users_files(self.repositories()) if may_alert else []
 
     # ---- plan and apply ----
@@ -278,7 +278,7 @@ class ProjectReconciler:
                 self._around.register(self._around.open_checkout(step.place.root))
                 with self.lock:
                     self.ledger.protected |= _versions(*self.live.get(path, []) for path in step.paths)
-                holders = (claim.owner for claim in self.known.held if claim.task_id == step.task_id)
+                holders = (claim.holder for claim in self.known.held if claim.task_id == step.task_id)
                 refusal = self.owner.take(step, next(holders, agent_names.person()))
                 if step.lines and not refusal:
                     self._tell_of_absent_holders(step)
@@ -290,7 +290,7 @@ class ProjectReconciler:
                     self._merges.record_freed(step, self.known.replaced)
                 refusal = self.owner.free(step)
                 part = narrowed(step.claim, set(step.paths))
-                if part and step.is_merged and not refusal and not machine_of(step.claim.owner):
+                if part and step.is_merged and not refusal and not machine_of(step.claim.holder):
                     self.note_end(part, EndCause.MERGED)
                 return refusal
             case ReportFiles():
@@ -301,10 +301,10 @@ class ProjectReconciler:
 
     def _tell_of_absent_holders(self, step: TakeFiles) -> None:
         """Warn the user if she has taken a file over from a colleague whose latest changes the owner may lack."""
-        claims = ClaimsByPath(claim for claim in self.known.claims if machine_of(claim.owner))
+        claims = ClaimsByPath(claim for claim in self.known.claims if machine_of(claim.holder))
         saved = [path for path in step.paths if self.live[path][0].place.where is not Where.ANNOUNCED]
-        for holder in self.owner.away({claim.owner for path in saved for claim in claims.on(path)}):
-            paths = [path for path in saved if any(claim.owner == holder for claim in claims.on(path))]
+        for holder in self.owner.away({claim.holder for path in saved for claim in claims.on(path)}):
+            paths = [path for path in saved if any(claim.holder == holder for claim in claims.on(path))]
             self._around.tell(step.place.repository, alerts.describe_absent(holder, paths))
 
     def _tell_of_replaced(self) -> bool:
@@ -358,6 +358,6 @@ def _concerns_colleague(step: ClaimStep) -> bool:
         case TakeFiles():
             return bool(step.lines)
         case FreeFiles():
-            return bool(machine_of(step.claim.owner) or step.claim.earlier)
+            return bool(machine_of(step.claim.holder) or step.claim.earlier)
         case _:
             return isinstance(step, DropFiles)

@@ -102,7 +102,7 @@ class Reconciler:
         # The hub's messages say why a claim has ended, and their recipient may soon delete them.
         recipients = {event.to for event in events if isinstance(event, MessageSent) and event.sender == HUB_AGENT}
         for project, worker in [*self._by_namespace.values()] if recipients else ():
-            if any(claim.owner in recipients for claim in project.known.own):
+            if any(claim.holder in recipients for claim in project.known.own):
                 worker.wake()
 
     def saved(self, here: Checkout, paths: Collection[str], *, by_agents: Collection[str] = ()) -> None:
@@ -111,7 +111,7 @@ class Reconciler:
             return
         project, worker = self._of(namespace)
         lockable_by_agents = self.lockable(here, by_agents)
-        if project.clones.of(here) or any(machine_of(claim.owner) for claim in project.known.claims):
+        if project.clones.of(here) or any(machine_of(claim.holder) for claim in project.known.claims):
             worker.note_saved(os.path.realpath(here.git_dir), paths, lockable_by_agents)
             worker.wake()
 
@@ -130,11 +130,11 @@ class Reconciler:
         planned = self._planned(here, lockable)
         recorded = merges.ask(project.owner, {merges.key_of(change) for change in planned}) or {}
         owners, foreseen = OwnersVersions(merges.unfetched(planned, recorded)), []
-        colleagues = ClaimsByPath(claim for claim in project.known.claims if machine_of(claim.owner))
-        away = project.owner.away({claim.owner for change in planned for claim in colleagues.on(change.path)})
+        colleagues = ClaimsByPath(claim for claim in project.known.claims if machine_of(claim.holder))
+        away = project.owner.away({claim.holder for change in planned for claim in colleagues.on(change.path)})
         for change in planned:
             holders = [*colleagues.on(change.path)]
-            absent = [claim.owner for claim in holders if claim.owner in away and plan.takes_over([change], holders)]
+            absent = [claim.holder for claim in holders if claim.holder in away and plan.takes_over([change], holders)]
             other, base = alerts.rival(change, project.live.get(change.path, [])), change.place.base
             newer = owners.newer[base.commit, change.path] if owners.outdates(change) else None
             if change.is_outdated and newer is None:
@@ -152,7 +152,7 @@ class Reconciler:
         offered = [
             path
             for path in paths
-            if any(machine_of(one.owner) and one.line_of(path) for one in claims.on(ClaimPath(path)))
+            if any(machine_of(one.holder) and one.line_of(path) for one in claims.on(ClaimPath(path)))
         ]
         if not offered:
             return set()
@@ -224,7 +224,7 @@ class Reconciler:
         clone = reconciled.project.clones.of(here) if reconciled else None
         if not (reconciled and clone and (base := clone.base_of(here))):
             return set()
-        claims = (claim for claim in reconciled.project.owner.claims() if machine_of(claim.owner))
+        claims = (claim for claim in reconciled.project.owner.claims() if machine_of(claim.holder))
         colleagues = ClaimsByPath(claims)
         held = set(self.lockable(here, [path for path in paths if any(colleagues.on(claim_path(here, path)))]))
         fork = ancestry.merge_base(here.root, "HEAD", base.commit) if held else ""
@@ -258,10 +258,10 @@ class Reconciler:
     def before_release(self, command: ReleaseClaim, claim: Claim) -> None:
         """Keep the files that somebody on this machine is about to release from being claimed again."""
         reconciled = self._by_namespace.get(claim.namespace)
-        is_allowed = command.force or command.agent == claim.owner
+        is_allowed = command.force or command.agent == claim.holder
         ends_versions = command.force or claim.is_lockable
         if reconciled and reconciled.project.clones.with_lockable and is_allowed and ends_versions:
-            if machine_of(claim.owner):
+            if machine_of(claim.holder):
                 return
             # A `synapse-git run` may have written a file just now.
             reconciled.worker.note_missed_saves()

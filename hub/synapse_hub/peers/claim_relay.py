@@ -88,7 +88,7 @@ class ClaimRelay:
             return shared.line
         line = encode_line(self._claimed(peer, claim))
         # The `givers` are the earlier holders that have handed the task over.
-        agents = [claim.owner, *(giver.owner for giver in claim.givers)]
+        agents = [claim.holder, *(giver.agent for giver in claim.givers)]
         hosts = frozenset(map(self._team.names.host, agents))
         if peer not in hosts and peer in self._team.names.peers:
             self._lines[key] = _SharedLine(claim, hosts, line)
@@ -104,7 +104,7 @@ class ClaimRelay:
         ]
 
     def _claimed(self, peer: str, claim: Claim) -> Claimed:
-        host = self._team.names.host(claim.owner)
+        host = self._team.names.host(claim.holder)
         checkpoint = claim.checkpoint if host == peer else None
         renamed = claim.renamed(lambda name: self._team.names.name_at(peer, name))
         return Claimed(host, msgspec.structs.replace(renamed, principal="", checkpoint=checkpoint))

@@ -27,7 +27,7 @@ async def judge(services: Services, namespace: str, worktree: str, changes: Sequ
     state, now, wall_now = services.hub.state, services.hub.now(), time.time()
     tree = tree_key(namespace, worktree)
     activity = services.checkouts.activity(tree)
-    holders = (claim.owner for claim in services.claims.in_worktree(worktree) if not claim.is_lockable)
+    holders = (claim.holder for claim in services.claims.in_worktree(worktree) if not claim.is_lockable)
     present = frozenset({*holders, *activity.present(wall_now)})
     checkout = JudgedCheckout(
         namespace,
@@ -52,7 +52,7 @@ async def judge(services: Services, namespace: str, worktree: str, changes: Sequ
             findings.append(finding)
             if not finding.foreign and finding.claim.wants_extension(now):
                 # The lease is at the owner, so extend it with a heartbeat.
-                services.forwarder.keep_alive(finding.claim.owner)
+                services.forwarder.keep_alive(finding.claim.holder)
         # Another machine may have claimed a file so recently that the feed has not reported it yet. Remember the change
         # for `judge_late_claims`.
         for seen in changes:

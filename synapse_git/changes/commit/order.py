@@ -97,8 +97,8 @@ class Trials:
     def _as_seen_by(self, writers: Sequence[str]) -> CheckoutChanges:
         """Return a copy of the `CheckoutChanges` for a trial commit by ``writers``.
 
-        An agent's commit includes the user's corrections of that agent's lines. Planning records those in the `CheckoutChanges`,
-        and a trial must not change the original.
+        An agent's commit includes the user's corrections of that agent's lines. Planning records those in the
+        `CheckoutChanges`, and a trial must not change the original.
         """
         work = copy.copy(self._work)
         work.taken_doubts, work.corrected_paths = {}, set()

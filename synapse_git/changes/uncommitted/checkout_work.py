@@ -1,7 +1,8 @@
 """Read the uncommitted changes in one checkout from the edit history, and separate them by who wrote them.
 
-Say Ana and Ben have both edited a.py, and Ana wants to commit only her lines. `CheckoutChanges` lists the changed files. Each is a
-`FileWork`, which can build the version with only Ana's changes. Nothing here writes to the checkout or the history.
+Say Ana and Ben have both edited a.py, and Ana wants to commit only her lines. `CheckoutChanges` lists the changed
+files. Each is a `FileWork`, which can build the version with only Ana's changes. Nothing here writes to the checkout or
+the history.
 
 Terms:
 

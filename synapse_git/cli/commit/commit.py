@@ -1,7 +1,7 @@
 """Commit one writer's changes, and leave everybody else's uncommitted (the ``commit`` command).
 
-A "writer" is an agent or the user. `CheckoutChanges` holds a checkout's uncommitted changes, by writer. A "turn" is an agent's
-work on one prompt. A "correction" is a change that the user has made to an agent's uncommitted line.
+A "writer" is an agent or the user. `CheckoutChanges` holds a checkout's uncommitted changes, by writer. A "turn" is an
+agent's work on one prompt. A "correction" is a change that the user has made to an agent's uncommitted line.
 
 This file works out whose changes to commit, and checks that the caller may commit them. `commit_attempts` makes the
 commit.

@@ -1,7 +1,7 @@
 """The command ``diff``: show uncommitted changes, grouped by the agent or user who wrote them.
 
-A `CheckoutChanges` object has the uncommitted changes of one checkout. A "turn" is all that an agent does for one prompt. The
-options for turns, unseen turns and branches are implemented in `diff_turn`, `diff_new` and `diff_branch`.
+A `CheckoutChanges` object has the uncommitted changes of one checkout. A "turn" is all that an agent does for one
+prompt. The options for turns, unseen turns and branches are implemented in `diff_turn`, `diff_new` and `diff_branch`.
 """
 
 import copy

@@ -1,6 +1,7 @@
 """Parse the operands ``PATH:LINE`` and ``PATH:FROM-TO`` of the commands `undo` and `turns`.
 
-A "turn" is all that an agent does for one prompt. A `CheckoutChanges` object has the uncommitted changes of one worktree.
+A "turn" is all that an agent does for one prompt. A `CheckoutChanges` object has the uncommitted changes of one
+worktree.
 """
 
 import glob

@@ -40,7 +40,7 @@ def claim(person, *paths, versions=(), **fields):
     report = WorkReport(lines=tuple(FileLine(path, versions) for path in paths)) if versions else None
     usual = {"task_id": key_of(person)[1], "namespace": NAMESPACE, "principal": "", "worktree": "", "epoch": 1}
     lease = {"ttl_s": 9000.0, "granted_at": 0.0, "lease_expires_at": 9000.0}
-    return Claim(owner=person, paths=paths, report=report, **usual | lease | fields)
+    return Claim(holder=person, paths=paths, report=report, **usual | lease | fields)
 
 
 def ended(cause, held):
@@ -144,7 +144,7 @@ class Owner(Core):
         return [claim for claim in self.state.claims.values() if claim.live(self.now)]
 
     def holders(self, path):
-        return {claim.owner for claim in self.claims() if path in claim.paths}
+        return {claim.holder for claim in self.claims() if path in claim.paths}
 
     def play_a_past(self, chance):
         """Let three machines take files, take them over, type claims and force them away."""

@@ -91,7 +91,7 @@ def test_adding_paths_and_a_handoff_keep_the_end_and_the_reported_files(hubs, si
     report(holder, hubs)
     asyncio.run(holder.claim("login", "docs", add=True))
     assert (granted(hubs).until_merged, granted(hubs).report) == (True, REPORT)
-    hubs.a.rig.answer(HandOff(agent=granted(hubs).owner, namespace=NAMESPACE, task_id="login", to="cy"))
+    hubs.a.rig.answer(HandOff(agent=granted(hubs).holder, namespace=NAMESPACE, task_id="login", to="cy"))
     assert (granted(hubs).until_merged, granted(hubs).report) == (True, replace(REPORT, has_further_work=True))
 
 

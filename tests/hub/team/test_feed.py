@@ -63,7 +63,7 @@ class Teller:
     def known(self) -> dict[str, str]:
         """Return the holder of each task in b's cache."""
         found = (cached.claim for cached in self.claims.all(self.rig.clock.at))
-        return {claim.task_id: claim.owner for claim in found if claim}
+        return {claim.task_id: claim.holder for claim in found if claim}
 
 
 @pytest.fixture

@@ -33,7 +33,7 @@ def team(tmp_path: Path) -> Iterator[Pair]:
 def held(team: Pair) -> dict[str, list[Any]]:
     """Return the paths that each agent holds, according to the owner."""
     claims = team.a.rig.hub.state.claims.values()
-    return {claim.owner: list(claim.paths) for claim in claims if claim.live(team.a.rig.clock.at)}
+    return {claim.holder: list(claim.paths) for claim in claims if claim.live(team.a.rig.clock.at)}
 
 
 def cached(team: Pair) -> list[str]:
@@ -288,7 +288,7 @@ def test_inv_me_5_a_members_agents_and_principals_get_its_name_as_a_prefix(team:
     async def play() -> None:
         await team.b.claim("t", "src")
         claim = team.a.rig.hub.state.claims[NAMESPACE, "t"]
-        assert (claim.owner, claim.principal) == ("b/ben", "b/uid:1")
+        assert (claim.holder, claim.principal) == ("b/ben", "b/uid:1")
         refused = await team.a.claim("x", "docs", agent="b/ben")
         assert refused["reason"] == "NAME_OWNED"
 

@@ -110,7 +110,7 @@ class TakesAwayAtOnce(World):
         super().taken_away(command)
         claim = self.owner.state.claims.get((NAMESPACE, command.task_id))
         if claim is not None and claim.revoked:
-            self.owner.do(ReleaseClaim(agent=claim.owner, namespace=NAMESPACE, task_id=command.task_id), self.true)
+            self.owner.do(ReleaseClaim(agent=claim.holder, namespace=NAMESPACE, task_id=command.task_id), self.true)
 
 
 class KeepsWhatWasTakenAway(World):

@@ -38,7 +38,7 @@ def replayed(directory: Path, *events: dict[str, Any]) -> State:
 
 def granted(task_id: str, epoch: int, cause: str) -> dict[str, Any]:
     claim = Claim(
-        task_id=task_id, namespace=NAMESPACE, owner="ana", principal="uid:1", worktree="", paths=("src",), ttl_s=60.0,
+        task_id=task_id, namespace=NAMESPACE, holder="ana", principal="uid:1", worktree="", paths=("src",), ttl_s=60.0,
         epoch=epoch, granted_at=1.0, lease_expires_at=61.0,
     )  # fmt: skip
     document: dict[str, Any] = msgspec.to_builtins(ClaimGranted(at=1.0, claim=claim, cause=cause))

@@ -389,7 +389,7 @@ class World:
 
     def told(self, edge: Edge, claim: Claim) -> Claim:
         """Return the claim as the member sees it, without the member's prefix in the holder's name."""
-        return msgspec.structs.replace(claim, owner=claim.owner.removeprefix(edge.name + "/"))
+        return msgspec.structs.replace(claim, holder=claim.holder.removeprefix(edge.name + "/"))
 
     def reconnect(self) -> None:
         edge = self.chance.choice(self.edges)
@@ -434,7 +434,7 @@ class World:
         batch = self.heard(edge, edge.stream.told.pop(0))
         for claim in batch.taken if batch else ():
             release = ReleaseClaim(
-                agent=f"{edge.name}/{claim.owner}", namespace=NAMESPACE, task_id=claim.task_id, epoch=claim.epoch
+                agent=f"{edge.name}/{claim.holder}", namespace=NAMESPACE, task_id=claim.task_id, epoch=claim.epoch
             )
             self.send(edge, partial(self.acknowledged, release), lambda *_: None)
 
@@ -515,8 +515,8 @@ class World:
                 if not self.valid(edge, kept.key):
                     continue
                 for claim in live:
-                    if claim.owner == f"{edge.name}/{kept.owner}":
+                    if claim.holder == f"{edge.name}/{kept.holder}":
                         continue
                     mine = [from_wire(path) for path in kept.paths]
                     if any(overlap(a, from_wire(b)) for a in mine for b in claim.paths):
-                        raise Violation(f"{edge.name}'s lease on {kept.task_id} covers what {claim.owner} holds")
+                        raise Violation(f"{edge.name}'s lease on {kept.task_id} covers what {claim.holder} holds")

@@ -141,7 +141,7 @@ class Parents:
         claims = [by_process[process] for process in runs if process in by_process]
         if not claims:
             return session
-        return session._replace(holder=self._actors.key_of(claims[-1].owner), task=claims[-1].task_id)
+        return session._replace(holder=self._actors.key_of(claims[-1].holder), task=claims[-1].task_id)
 
     def _pass(self, session: Actor, parent: str, *, joins_turn: bool, claims_files: bool = False) -> None:
         try:

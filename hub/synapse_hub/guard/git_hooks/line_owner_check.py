@@ -96,7 +96,7 @@ class StagedLines:
         # In a joint commit, also exempt a file if all of its claims belong to the agents that take part, or to agents
         # related to them.
         for path in own_paths if ctx.partners else ():
-            owners = [claim.owner for claim in claims.lines.claims_on(here, path)]
+            owners = [claim.holder for claim in claims.lines.claims_on(here, path)]
             if owners and all(any(agent_names.related(owner, member) for member in members) for owner in owners):
                 exempt_paths.add(here.spell(path))
         return exempt_paths

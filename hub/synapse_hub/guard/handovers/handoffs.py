@@ -99,7 +99,7 @@ class Handoffs:
         self, here: Checkout, watched: WatchedCheckout, giver: str, successor: str, scope: Scope
     ) -> list[str]:
         claims = self._services.claims.around(here.outer.namespace(), here.outer.tree())
-        holders = {claim.owner for claim in claims} - {successor}
+        holders = {claim.holder for claim in claims} - {successor}
         return passing.mark(self._sessions, watched, giver, successor, partial(_is_in_scope, scope, here), holders)
 
     def follow(self, task: Claim, recipient: str) -> None:
@@ -109,15 +109,15 @@ class Handoffs:
             # Editing a shared file such as a package manifest creates no claim, so an automatic claim may not list all
             # edited files. Pass all of the giver's lines, except in files of the explicit claims that the giver keeps.
             held = self._services.claims.around(task.namespace, task.worktree)
-            kept = [claim for claim in held if claim.owner == task.owner and claim.kind is not ClaimKind.AUTOMATIC]
+            kept = [claim for claim in held if claim.holder == task.holder and claim.kind is not ClaimKind.AUTOMATIC]
             scope = partial(_is_outside, kept)
         try:
             for here in self._common_checkouts(task, recipient):
-                self._list_files(task, recipient, self.pass_lines(here, task.owner, recipient, scope))
+                self._list_files(task, recipient, self.pass_lines(here, task.holder, recipient, scope))
                 self._histories.of(here).store.put_fact(_MARKED, _key(here, task, recipient), b"1")
         except (SynapseError, OSError) as error:
             # The claim has already moved, so the handoff request must not fail.
-            self._report_failure(task, error, [task.owner, recipient])
+            self._report_failure(task, error, [task.holder, recipient])
 
     def _list_files(self, task: Claim, recipient: str, paths: Sequence[str]) -> None:
         """Tell the recipient in which files it got lines.
@@ -126,7 +126,7 @@ class Handoffs:
         """
         if paths:
             files = texts.few([repo_paths.show(path) for path in sorted(paths)], _MAX_LISTED_FILES)
-            text = f"The uncommitted changes of {texts.safe(task.owner)} in these files are yours now: {files}"
+            text = f"The uncommitted changes of {texts.safe(task.holder)} in these files are yours now: {files}"
             self._sessions.notices.add(recipient, f"synapse-git: {text}")
 
     def catch_up(self) -> None:
@@ -140,7 +140,7 @@ class Handoffs:
                 try:
                     self._pass_once(claim)
                 except (SynapseError, OSError) as error:
-                    self._report_failure(claim, error, [claim.owner])
+                    self._report_failure(claim, error, [claim.holder])
 
     def _report_failure(self, task: Claim, error: Exception, agents: Sequence[str]) -> None:
         """Warn the agents that the lines may not have been passed.
@@ -157,22 +157,22 @@ class Handoffs:
 
         Doing it twice would also pass the lines that the previous holders have written since the handoff.
         """
-        earlier_claims = [replace(claim, owner=giver.owner, paths=giver.paths) for giver in claim.givers]
-        for here in self._common_checkouts(earlier_claims[-1], claim.owner):
-            store, key = self._histories.of(here).store, _key(here, claim, claim.owner)
+        earlier_claims = [replace(claim, holder=giver.agent, paths=giver.paths) for giver in claim.givers]
+        for here in self._common_checkouts(earlier_claims[-1], claim.holder):
+            store, key = self._histories.of(here).store, _key(here, claim, claim.holder)
             if not store.fact(_MARKED, key):
                 for task in earlier_claims:
-                    self.pass_lines(here, task.owner, claim.owner, partial(_covers, [task]))
+                    self.pass_lines(here, task.holder, claim.holder, partial(_covers, [task]))
             store.put_fact(_MARKED, key, b"1")
 
     def _common_checkouts(self, task: Claim, recipient: str) -> list[Checkout]:
         """Return the guarded checkouts of ``task`` in which the recipient works, or may work once it starts."""
         team, session = self._services.team, self._sessions.get(session_of(recipient))
         is_remote = team.names.host(recipient) != team.id or ("/" in recipient and not session)
-        if is_remote or agent_names.related(task.owner, recipient):
+        if is_remote or agent_names.related(task.holder, recipient):
             return []
         recipient_roots = self._session_roots(recipient)
-        roots = recipient_roots | self._session_roots(task.owner) | self._roots_of(task)
+        roots = recipient_roots | self._session_roots(task.holder) | self._roots_of(task)
         by_root = {}
         for here in filter(None, map(CheckoutLookup(self._checkouts).around, roots)):
             if not _applies_to(here, task):

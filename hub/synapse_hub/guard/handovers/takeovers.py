@@ -111,7 +111,7 @@ class Takeovers:
         held = []
         for claim in (*self._services.claims.around(here.namespace(), here.tree()), *name_claims):
             belongs_to_command = claim.process or claim.kind in (ClaimKind.COMMAND, ClaimKind.LANDING)
-            if is_called(claim.owner, name) and not belongs_to_command:
+            if is_called(claim.holder, name) and not belongs_to_command:
                 held.append(claim)
         return held
 

@@ -119,10 +119,10 @@ class Publisher:
     def _is_allowed(self, here: Checkout, recorder: Recorder, change: RecordedChange) -> bool:
         """Return true if an agent was allowed to make this change to a file that somebody else has claimed."""
         agents, claims = change.entry.writer.agents, self._lines.claims_on(here, change.path)
-        if not agents or not claims or any(change.entry.writer.may_be(claim.owner) for claim in claims):
+        if not agents or not claims or any(change.entry.writer.may_be(claim.holder) for claim in claims):
             return False
         calls = self._approved_calls(agents, change.entry.at)
-        holders = [session_of(claim.owner) for claim in claims]
+        holders = [session_of(claim.holder) for claim in claims]
         written = [consent.about_work(holder, Degree.KEEP, here.root, [change.path]) for holder in holders]
         # The user has approved the change.
         if all(is_approved(self._lines.sessions.env, calls, item, change.entry.at) for item in written):

@@ -111,7 +111,7 @@ class Briefing:
         for claim in inheritance.inheritable(self._services, self._sessions, agent, home):
             claims.pop(claim.key, None)
         for claim in filter(_is_typed, claims.values()):
-            is_starters = any(agent_names.related(claim.owner, starter) for starter in starters)
+            is_starters = any(agent_names.related(claim.holder, starter) for starter in starters)
             if not (claim.revoked or is_starters or self._sessions.is_held_for(agent, claim)):
                 yield claim
 
@@ -119,7 +119,7 @@ class Briefing:
         """Return lines that describe the claims in ``held`` by holder, up to a limit, and say what to do about them."""
         by_holder = defaultdict[str, list[Claim]](list)
         for claim in held:
-            by_holder[claim.owner].append(claim)
+            by_holder[claim.holder].append(claim)
         lines = [f"{introduction.address(self._notices, agent)} Others have claimed these files:"]
         persons = self._claims.persons
         for claims in list(by_holder.values())[:_MOST_OTHERS]:
@@ -166,7 +166,7 @@ class Briefing:
 def _key(claim: Claim) -> str:
     """Return the key under which a claim is stored as told. A renewal keeps the key, and other paths change it."""
     paths = digests.of("sha256", repr(sorted(claim.scope())).encode()).hex()[:16]
-    return f"claim {claim.tree} {claim.owner} {claim.task_id} {paths}"
+    return f"claim {claim.tree} {claim.holder} {claim.task_id} {paths}"
 
 
 def _is_typed(claim: Claim) -> bool:

@@ -52,7 +52,7 @@ class ClaimNotices:
     def _is_old_edit(self, edit: ForeignEditSeen, recipient: str) -> bool:
         """Return true if somebody's edit of the recipient's files has been undone, or was already reported."""
         paths = list(map(from_wire, edit.paths))
-        tasks = [holder.task_id for holder in edit.holders if holder.owner == recipient]
+        tasks = [holder.task_id for holder in edit.holders if holder.agent == recipient]
         # `paths` may be only the first few of `paths_total` files. The edit counts as undone only if all can be
         # checked.
         if tasks and len(paths) == edit.paths_total and all(self._is_as_left(edit.worktree, path) for path in paths):

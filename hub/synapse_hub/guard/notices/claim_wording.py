@@ -27,7 +27,7 @@ def describe(claims: Sequence[Claim], paths: Sequence[str], now: float) -> list[
     lifetime = texts.lifetime(longest.document(), wall_clock_ahead_s)
     if len(claims) > 1:
         lifetime = f"the longest claim lasts {lifetime}"
-    lines = [f"  {texts.safe(longest.owner)}: {files} ({lifetime})"]
+    lines = [f"  {texts.safe(longest.holder)}: {files} ({lifetime})"]
     changes = (texts.lockable_change(claim.document()) for claim in claims if claim.is_lockable)
     lines += [f"  It was {change}." for change in dict.fromkeys(changes)]
     if notes := [*dict.fromkeys(claim.note for claim in claims if claim.note and not claim.is_lockable)]:

@@ -81,7 +81,7 @@ def _report_claimed(ctx: CheckContext, pull: WatchedPull, changed: frozenset[str
     if not at_work.has_typed_claim:
         return
     if claimed := pull_lookups.claimed_files(ctx, here, at_work, changed):
-        holders = {claim.owner for path in claimed for claim in ctx.claims.lines.claims_on(here, path)}
+        holders = {claim.holder for path in claimed for claim in ctx.claims.lines.claims_on(here, path)}
         names = phrases.names(agent for agent in at_work.agents if agent.name in holders)
         text = f"synapse-git: The new commits have changed {phrases.paths(claimed)}, claimed by {names}, who is told."
         recovery_advice = advice.earlier_version(pull.move.place, pull.head, claimed)

@@ -95,9 +95,9 @@ class SameIssue:
                 issues = asked & issue_keys.of_name(name)
                 if not issues or claim.revoked or self._sessions.is_held_for(agent, claim):
                     continue
-                if not self._notices.has_told(agent, key := f"{_KEY}claim {claim.tree} {claim.owner} {name}"):
+                if not self._notices.has_told(agent, key := f"{_KEY}claim {claim.tree} {claim.holder} {name}"):
                     age = texts.span(self._services.hub.now() - claim.granted_at)
-                    rows[key] = f"  {min(issues)}: {texts.safe(claim.owner)} claimed the name {show(name)} {age} ago"
+                    rows[key] = f"  {min(issues)}: {texts.safe(claim.holder)} claimed the name {show(name)} {age} ago"
         return rows
 
 

@@ -139,7 +139,7 @@ class CommandChecks:
         keeps the lines of those edits.
         """
         for claim in self._claims.machine.around(here.namespace(), here.tree()):
-            if claim.kind is ClaimKind.AUTOMATIC or agent_names.related(claim.owner, agent):
+            if claim.kind is ClaimKind.AUTOMATIC or agent_names.related(claim.holder, agent):
                 scope = Paths(claim.scope())
                 paths = [path for path in paths if not scope.touch(*comparable(claim.worktree, [path]))]
         return paths

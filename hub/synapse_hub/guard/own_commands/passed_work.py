@@ -65,7 +65,7 @@ def _passed(claims: LineClaims, here: Checkout, request: UndoRequest, file: File
     """Return the writers in ``file`` that the request selects and that have a successor, grouped by successor."""
     # A `synapse-git run`, or an agent without hooks, counts as a successor only while it has a claim on the file.
     sessions, held = claims.sessions, claims.claims_on(here, file.path)
-    holders = [claim.owner for claim in held if not sessions.is_held_for(request.actor, claim)]
+    holders = [claim.holder for claim in held if not sessions.is_held_for(request.actor, claim)]
     view = Viewpoint(sessions.actors, request.actor, holders)
     passed = defaultdict[str, set[Writer]](set)
     for writer in filter(request.selects, file.owners):

@@ -68,7 +68,7 @@ class TakeoverConsent:
 
         Raises: Rejected.
         """
-        actor, holder, sessions = release.agent, claim.owner, self._sessions
+        actor, holder, sessions = release.agent, claim.holder, self._sessions
         if session_of(holder) == session_of(actor) or not (sessions.has_hooks(actor) or is_session(actor)):
             return
         what = texts.task(claim.task_id) if claim.is_lockable else f"task {texts.safe(claim.task_id)}"

@@ -56,11 +56,11 @@ class Holding(msgspec.Struct):
 
 
 class Wait(msgspec.Struct):
-    """An agent in ``worktree`` has been waiting since the time ``at`` for ``paths``, which ``owner`` holds."""
+    """An agent in ``worktree`` has been waiting since the time ``at`` for ``paths``, which ``holder`` holds."""
 
     at: float
     worktree: str
-    owner: str
+    holder: str = msgspec.field(name="owner")
     paths: list[str]
 
 
@@ -95,10 +95,10 @@ class DayTimeline:
         match event:
             case ClaimGranted() | TaskHandedOff():
                 self._hold(event.claim, event.at)
-                self._clear_waits(event.claim.owner)
+                self._clear_waits(event.claim.holder)
             case ClaimReleased(forced=False):
                 self._end(event.key, event.at)
-                self._clear_waits(event.owner)
+                self._clear_waits(event.holder)
             case ClaimReleased() | ClaimRevoked() | LeaseExpired():
                 self._end(event.key, event.at)
             # With `moved`, nothing was refused, because the files had already changed.
@@ -106,7 +106,7 @@ class DayTimeline:
                 self._clear_waits(event.agent)
                 for holder in event.holders:
                     self.waits[event.agent, holder.key] = Wait(
-                        event.at, event.worktree, holder.owner, shown_paths(event.paths)
+                        event.at, event.worktree, holder.agent, shown_paths(event.paths)
                     )
             case _:
                 pass
@@ -122,7 +122,7 @@ class DayTimeline:
         """
         earlier, self._last_refusal = self._last_refusal, refusal
         if earlier and earlier.agent == refusal.agent and self.news and self.news[-1].at == earlier.at:
-            holders = [holder.owner for holder in earlier.holders]
+            holders = [holder.agent for holder in earlier.holders]
             if refusals.is_same_call(refusal.at - earlier.at, holders, refusal.reason_text):
                 self.news.pop()
 
@@ -133,11 +133,11 @@ class DayTimeline:
 
     def _hold(self, claim: Claim, at: float) -> None:
         span = self.held.get(claim.key)
-        if span and span.agent != claim.owner:
+        if span and span.agent != claim.holder:
             self._end(claim.key, at)
             span = None
         if span is None:
-            span = self.held[claim.key] = Holding(claim.owner, claim.worktree, [], 0, at)
+            span = self.held[claim.key] = Holding(claim.holder, claim.worktree, [], 0, at)
         # A claim can shrink with each commit. Keep showing its largest extent.
         if len(claim.paths) >= span.total:
             span.paths, span.total = shown_paths(claim.paths), len(claim.paths)

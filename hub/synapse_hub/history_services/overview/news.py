@@ -56,13 +56,13 @@ def news(event: Event, reader: Reader) -> News | None:
             lost = f"{reader.work_of(event.owners)} in {_format_paths(event.paths, event.paths_total)}"
             text = f"took away {lost}. {event.fix or 'It was put back'}"
             return News(event.at, "conflict", reader.name(event.agent), text, event.worktree)
-        case ClaimRevoked() | ClaimReleased(forced=True) if event.by != event.owner and not event.merged:
-            taken = f"{texts.task(event.task_id)} away from {reader.name(event.owner)}"
+        case ClaimRevoked() | ClaimReleased(forced=True) if event.by != event.holder and not event.merged:
+            taken = f"{texts.task(event.task_id)} away from {reader.name(event.holder)}"
             text = f"took {taken}: “{texts.safe(event.reason_text)}”"
             return News(event.at, "override", reader.name(event.by), text)
         case TaskHandedOff():
             paths = _format_paths(event.claim.paths, len(event.claim.paths))
-            text = f"handed {paths} over to {reader.name(event.claim.owner)}"
+            text = f"handed {paths} over to {reader.name(event.claim.holder)}"
             return News(event.at, "message", reader.name(event.giver), text, event.claim.worktree)
         case MessageSent() if event.sender != HUB_AGENT:
             text = f"to {reader.name(event.to or 'everyone')}: “{texts.first_line(event.body)}”"
@@ -113,7 +113,7 @@ def _format_paths(paths: Sequence[WirePath], total: int) -> str:
 
 def _holders(event: ClaimDenied | GuardDenied | GuardOverridden | ForeignEditSeen, reader: Reader, verb: str) -> str:
     """Return the names of the claims' holders, followed by ``verb`` ("is" or "was") in the form that agrees."""
-    names = list(dict.fromkeys(reader.name(one.owner) for one in event.holders if one.owner)) or ["somebody"]
+    names = list(dict.fromkeys(reader.name(one.agent) for one in event.holders if one.agent)) or ["somebody"]
     takes_singular = len(names) == 1 and names != ["you"]
     agreeing_verb = verb if takes_singular else {"is": "are", "was": "were"}[verb]
     return f"{texts.few(names, 2)} {agreeing_verb}"

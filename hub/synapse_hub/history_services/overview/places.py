@@ -84,8 +84,8 @@ class Places:
         # agents with which `synapse-git doctor` runs its checks.
         places: defaultdict[TreeKey, dict[str, list[Claim]]] = defaultdict(dict)
         for claim in self._claims(only):
-            if not claim.revoked and not claim.owner.startswith(agent_names.PROOF):
-                places[self._row_key(claim)].setdefault(self._name(claim.owner), []).append(claim)
+            if not claim.revoked and not claim.holder.startswith(agent_names.PROOF):
+                places[self._row_key(claim)].setdefault(self._name(claim.holder), []).append(claim)
         for worktree, agent in self._agents_without_claims():
             shown = worktree in self._state.worktrees and not self._details.of(worktree).gone
             if shown and only in ("", worktree) and not agent.startswith(agent_names.PROOF):
@@ -230,7 +230,7 @@ class Places:
         paths = [show(from_wire(path)) for path in islice(claim.paths, self._max_paths)]
         parts = self._title_parts(claim)
         note = "" if claim.is_lockable else texts.safe(claim.note)
-        row = ClaimRow(claim.task_id, note, claim.owner, "", paths, len(claim.paths), parts)
+        row = ClaimRow(claim.task_id, note, claim.holder, "", paths, len(claim.paths), parts)
         return msgspec.structs.replace(row, title=row.local_title)
 
     def _title_parts(self, claim: Claim) -> list[str | int]:

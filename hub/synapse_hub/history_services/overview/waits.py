@@ -22,7 +22,7 @@ def current(services: Services, day: DayTimeline) -> list[RunningWait]:
     blocked = waiters.current()
     waiting_agents = {wait.agent for wait in blocked}
     for (agent, task), refusal in list(day.waits.items()):
-        is_held = is_held_by(services, task, refusal.owner, now)
+        is_held = is_held_by(services, task, refusal.holder, now)
         # If the agent started to wait after the refusal, the wait replaces the refusal. Otherwise the old refusal would
         # show up again when the waiting process is killed.
         is_replaced = agent in waiting_agents or waiters.may_have_waited_since(agent, refusal.at)
@@ -31,7 +31,7 @@ def current(services: Services, day: DayTimeline) -> list[RunningWait]:
             continue
         since = int(refusal.at + clock_ahead(services.hub))
         blocked.append(
-            RunningWait(agent=agent, holder=refusal.owner, paths=refusal.paths, since=since, worktree=refusal.worktree)
+            RunningWait(agent=agent, holder=refusal.holder, paths=refusal.paths, since=since, worktree=refusal.worktree)
         )
     return blocked
 

@@ -42,7 +42,7 @@ class ClaimRecord(msgspec.Struct, frozen=True):
 
     def remaining(self) -> Claim | None:
         """Return the claim as it will be once the owner has confirmed everything, or None if nothing is left."""
-        claim = replace(self.claim, owner=self.heir) if self.heir else self.claim
+        claim = replace(self.claim, holder=self.heir) if self.heir else self.claim
         if not self.finished:
             return claim
         return narrowed(claim, paths_of(claim) - decoded(self.finished))
@@ -53,8 +53,8 @@ class ClaimRecord(msgspec.Struct, frozen=True):
         If the claim now has `src` in place of `src/a.py`, then `src` counts as taken in the worktrees in which that
         file was taken.
         """
-        # `Claim.owner` is the agent that holds the claim. Once it has changed, the handoff is no longer pending.
-        heir = self.heir if claim.owner == self.claim.owner else ""
+        # Once the holder has changed, the handoff is no longer pending.
+        heir = self.heir if claim.holder == self.claim.holder else ""
         if claim.paths == self.claim.paths:
             return replace(self, claim=claim, heir=heir)
         origins = {}

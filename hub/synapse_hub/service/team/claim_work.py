@@ -38,7 +38,7 @@ async def send_report(services: Services, claim: Claim, report: WorkReport) -> s
     """
     if claim.report is None:
         return ""
-    command = made_from(claim, ReportWork, agent=claim.owner, report=report.shortened())
+    command = made_from(claim, ReportWork, agent=claim.holder, report=report.shortened())
     refusal = await _submit(services, command)
     return refusal.reason if refusal else ""
 
@@ -60,7 +60,7 @@ async def drop_earlier(services: Services, claim: Claim, part_epoch: int, paths:
 
 async def give_up(services: Services, claim: Claim, paths: Collection[str]) -> str:
     """Release some ``paths`` of a claim of this machine, whose changes were discarded."""
-    command = made_from(claim, ReleaseClaim, agent=claim.owner, paths=tuple(sorted(paths)))
+    command = made_from(claim, ReleaseClaim, agent=claim.holder, paths=tuple(sorted(paths)))
     refusal = await _submit(services, command)
     await services.claims.refresh()
     return refusal.reason if refusal else ""
@@ -71,7 +71,7 @@ async def end_as_merged(services: Services, claim: Claim, paths: Collection[str]
 
     For another machine's claim, the proof must rest on ``claim.report``. The owner refuses if that has changed.
     """
-    agent = claim.owner if _is_held_on_this_machine(services, claim) else _MERGE_CHECK_AGENT
+    agent = claim.holder if _is_held_on_this_machine(services, claim) else _MERGE_CHECK_AGENT
     command = made_from(claim, EndMerged, agent=agent, paths=tuple(sorted(paths)) or None)
     refusal = await _submit(services, command)
     await services.claims.refresh()
@@ -81,7 +81,7 @@ async def end_as_merged(services: Services, claim: Claim, paths: Collection[str]
 def _is_held_on_this_machine(services: Services, claim: Claim) -> bool:
     # A member's state has only its own claims, whereas the owner's has those of all machines.
     names = services.team.names
-    return claim.key in services.claims.state().claims and names.host(claim.owner) == names.me
+    return claim.key in services.claims.state().claims and names.host(claim.holder) == names.me
 
 
 async def add_renamed(services: Services, claim: Claim, paths: Collection[str], worktree: str) -> None:
@@ -89,7 +89,7 @@ async def add_renamed(services: Services, claim: Claim, paths: Collection[str], 
     if claim.process:
         await _tell_of_unclaimed_rename(services, claim, paths, "it belongs to a run")
         return
-    command = made_from(claim, FollowRename, agent=claim.owner, epoch=None, paths=tuple(paths))
+    command = made_from(claim, FollowRename, agent=claim.holder, epoch=None, paths=tuple(paths))
     refusal = await _submit(services, command)
     if refusal is not None:
         await _tell_of_unclaimed_rename(services, claim, paths, refusal.detail)
@@ -101,7 +101,7 @@ async def add_renamed(services: Services, claim: Claim, paths: Collection[str], 
 
 async def _tell_of_unclaimed_rename(services: Services, claim: Claim, paths: Collection[str], reason: str) -> None:
     text = notices.unclaimed_rename(services.hub.state, claim, paths_to_wire(sorted(paths)), reason)
-    await services.transact(SendMessage(agent=HUB_AGENT, to=claim.owner, body=text))
+    await services.transact(SendMessage(agent=HUB_AGENT, to=claim.holder, body=text))
 
 
 async def _submit(services: Services, command: TaskCommand) -> Refusal | None:

@@ -54,7 +54,7 @@ async def _lock(services: Services, hold: Claim, namespace: str) -> None:
     # The "tree" is where a claim counts: '' for all checkouts of the project, or else one worktree.
     tree = "" if services.team.exclusion(namespace) == "repository" else hold.worktree
     claims_on = claims_at(services.claims.state(), namespace, tree, now)
-    free = {path for path in paths_of(hold) if all(claim.owner == hold.owner for claim in claims_on(path))}
+    free = {path for path in paths_of(hold) if all(claim.holder == hold.holder for claim in claims_on(path))}
     if ownership.kind == "remote":
         follower, cache = services.peer_feeds.get(ownership.owner), services.leases.of(ownership.owner)
         # The cache of the owner's claims is current only while this hub receives the owner's feed of changes.
@@ -70,9 +70,9 @@ async def _move(services: Services, claim: Claim, namespace: str, tree: str) -> 
     ownership, paths = services.team.resolve(namespace), paths_of(claim)
     is_remote = ownership.kind == "remote"
     take = TakeClaim(
-        agent=claim.owner,
+        agent=claim.holder,
         namespace=namespace,
-        task_id=task_name(f"{services.team.id}/{claim.owner}" if is_remote else claim.owner, tree),
+        task_id=task_name(f"{services.team.id}/{claim.holder}" if is_remote else claim.holder, tree),
         worktree=tree,
         paths=tuple(sorted(paths)),
         ttl_s=AUTOMATIC_TTL_SECONDS,
@@ -81,7 +81,7 @@ async def _move(services: Services, claim: Claim, namespace: str, tree: str) -> 
     )
     if await services.forwarder.submit(ownership.remote_owner, take):
         if is_remote:
-            services.claims.note_unanswered(claim.owner, namespace, paths)
+            services.claims.note_unanswered(claim.holder, namespace, paths)
         return
     await services.claims.note_taken((namespace, take.task_id), claim.worktree, paths)
     # Some paths may have been released while the request was under way. Release those in the new claim too.
@@ -101,6 +101,6 @@ async def _end_late_grants(services: Services) -> None:
     for namespace in {key[0] for key in unanswered}:
         # A late grant belongs to no worktree, because this hub records the worktree only after an answer.
         for claim in services.claims.without_worktree(namespace):
-            late = [path for path in paths_of(claim) if (namespace, claim.owner, path) in unanswered]
+            late = [path for path in paths_of(claim) if (namespace, claim.holder, path) in unanswered]
             if late and claim.kind is ClaimKind.AUTOMATIC:
                 await services.claims.end(claim, comparable(claim.worktree, late))

@@ -5,7 +5,6 @@ the owner. This module remembers in which worktree each claim was taken, so that
 a machine without a team. It also sends releases and handoffs to the owner until the owner confirms them.
 
 A "tree" is where a claim counts: in one checkout, in a whole project (namespace), or among a project's named locks.
-Note that `Claim.owner` is not a hub, but the agent that holds the claim.
 
 Nothing is granted here. Spec: INV-MH-2
 """
@@ -201,13 +200,13 @@ class MachineClaims:
         found = []
         # Search by agent instead of by tree, since the other machines may hold thousands of claims in this tree.
         # `names.host` returns the hub on whose machine an agent runs.
-        for agent in state.by_owner:
+        for agent in state.by_holder:
             if names.host(agent) == names.me:
                 found += [claim for claim in state.owned(agent, now) if claim.tree == tree]
         return sorted(found, key=lambda claim: claim.key)
 
     def _is_own(self, claim: Claim) -> bool:
-        return self._team.names.host(claim.owner) == self._team.id and not claim.revoked
+        return self._team.names.host(claim.holder) == self._team.id and not claim.revoked
 
     def _granted(self, key: TaskKey) -> Claim | None:
         """Return this machine's live claim on a task, as the granting hub has it.
@@ -252,7 +251,7 @@ class MachineClaims:
         now = self._hub.now()
         held = [*self._hub.state.owned(agent, now), *(claim for _, claim in self._leases.own(now))]
         for claim in held:
-            is_automatic = claim.owner == agent and claim.kind is ClaimKind.AUTOMATIC
+            is_automatic = claim.holder == agent and claim.kind is ClaimKind.AUTOMATIC
             if is_automatic and claim.namespace == namespace and claim.worktree in ("", worktree):
                 await self.note_taken(claim.key, worktree, paths)
 
@@ -291,14 +290,14 @@ class MachineClaims:
         ``task`` is the claim as it was before the handoff. The team's owner cannot release those automatic claims,
         since it does not see claims that exist only on this machine.
         """
-        for claim in self.owned(task.owner):
+        for claim in self.owned(task.holder):
             if paths := paths_within(claim, task):
                 await self.end(claim, paths)
 
     async def hand_over(self, claim: Claim, heir: str) -> None:
         """Give a claim to another agent of this machine."""
         if self._team.resolve(claim.namespace).kind == "local":
-            command = HandOff(agent=claim.owner, namespace=claim.namespace, task_id=claim.task_id, to=heir)
+            command = HandOff(agent=claim.holder, namespace=claim.namespace, task_id=claim.task_id, to=heir)
             await transact(self._hub, command)
         elif granted := self._granted(claim.key):
             before = self._record_of(granted)
@@ -409,7 +408,7 @@ def _next_step(record: ClaimRecord, *, keeps_checkpoint: bool) -> TaskCommand:
     claim, remaining = record.claim, record.remaining()
     # The epoch identifies this grant of the task. It keeps a delayed request from releasing a newer claim.
     task: dict[str, Any] = {
-        "agent": claim.owner,
+        "agent": claim.holder,
         "namespace": claim.namespace,
         "task_id": claim.task_id,
         "epoch": claim.epoch,

@@ -112,23 +112,23 @@ async def take_from_machine(services: Services, namespace: str, hub: str, reason
     # A lockable file that was taken over from that machine must not return to it.
     for claim in claims:
         for part in claim.earlier:
-            if part.owner.startswith(f"{hub}/"):
+            if part.holder.startswith(f"{hub}/"):
                 await claim_work.drop_earlier(services, claim, part.epoch, [*map(from_wire, part.paths)])
     # Go by the holder's name. After a handoff to an agent that has never held a claim, the principal is the giver's.
-    held = [claim for claim in claims if claim.owner.startswith(f"{hub}/")]
+    held = [claim for claim in claims if claim.holder.startswith(f"{hub}/")]
     return await take_away(services, held, reason)
 
 
 async def tell_of_end(services: Services, claim: Claim, reason: str) -> None:
     """Notify the holder that a claim has ended. Use this if no event in this hub's journal notifies it."""
     if text := notices.taken_by_hub(services.hub.state, claim, reason):
-        await services.transact(SendMessage(agent=HUB_AGENT, to=claim.owner, body=text))
+        await services.transact(SendMessage(agent=HUB_AGENT, to=claim.holder, body=text))
 
 
 def _adoption(claim: Claim, namespace: str, tree: str) -> AdoptClaim:
     """Build the command that replaces ``claim`` with an equal claim in ``tree`` of ``namespace``."""
     take = TakeClaim(
-        agent=claim.owner,
+        agent=claim.holder,
         namespace=namespace,
         task_id=claim.task_id,
         worktree=tree,
@@ -150,7 +150,7 @@ async def _claim_at(services: Services, owner: str, claim: Claim, namespace: str
     if owner and (claim.process or claim.kind is ClaimKind.COMMAND):
         # The owner cannot see when the process ends, so limit the lease.
         take = replace(take, ttl_s=min(claim.ttl_s, DEFAULT_TTL_SECONDS))
-    task: dict[str, Any] = {"agent": claim.owner, "namespace": namespace, "task_id": claim.task_id}
+    task: dict[str, Any] = {"agent": claim.holder, "namespace": namespace, "task_id": claim.task_id}
     refusal = await services.forwarder.submit(owner, take)
     if not refusal and claim.checkpoint is not None:
         refusal = await services.forwarder.submit(owner, SaveCheckpoint(**task, data=claim.checkpoint))
@@ -217,7 +217,7 @@ async def _convert_at_owner(
         if refusal := await _claim_at(services, owner, claim, namespace, tree):
             for copied, _ in moves[: index + 1]:
                 if (namespace, copied.task_id) not in held_before:
-                    release = ReleaseClaim(agent=copied.owner, namespace=namespace, task_id=copied.task_id)
+                    release = ReleaseClaim(agent=copied.holder, namespace=namespace, task_id=copied.task_id)
                     await services.forwarder.submit(owner, release)
             return refusal
     for claim, _ in moves:

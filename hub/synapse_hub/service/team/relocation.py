@@ -87,7 +87,7 @@ async def _move_claim(services: Services, claim: Claim, entry: RegisterWorktree,
         if claim.namespace != namespace and services.claims.is_in_team(claim.namespace):
             await _tell_of_leaving(services, claim)
         return
-    why = f"{claim.task_id} of {claim.owner}: {refusal.detail}"
+    why = f"{claim.task_id} of {claim.holder}: {refusal.detail}"
     # The usual advice for a conflict is to repeat `claim`, but the reader has typed another command.
     if refusal.reason == "SCOPE_CONFLICT":
         why += ". Claim it again once the other holder has released it"
@@ -110,7 +110,7 @@ async def _tell_of_leaving(services: Services, claim: Claim) -> None:
             f"the repository of task {claim.task_id} no longer belongs to {claim.namespace}, "
             "so that team does not see your claim any more. See: synapse-git team status"
         )
-        await services.transact(SendMessage(agent=HUB_AGENT, to=claim.owner, body=text))
+        await services.transact(SendMessage(agent=HUB_AGENT, to=claim.holder, body=text))
 
 
 def _new_tree(services: Services, claim: Claim, namespace: str) -> str:

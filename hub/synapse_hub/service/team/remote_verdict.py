@@ -136,7 +136,7 @@ class RemoteVerdict:
             for path in held:
                 cached = self._cache.covering(self._question.namespace, self._question.worktree, path, now)
                 # `knows` is false for a claim from before this hub's restart, which may have ended since.
-                if path in recorded or any(claim.owner == holder and self._cache.knows(claim.key) for claim in cached):
+                if path in recorded or any(claim.holder == holder and self._cache.knows(claim.key) for claim in cached):
                     holders[path] = holder
         return holders
 
@@ -150,11 +150,11 @@ class RemoteVerdict:
             return held  # an old claim may have ended, so it cannot satisfy a policy that demands a claim
         for claim in self._services.claims.unconfirmed(self._owner):
             counts_here = claim.namespace == question.namespace and claim.worktree in ("", question.worktree)
-            if claim.owner == holder and counts_here:
+            if claim.holder == holder and counts_here:
                 held.update(claim.covered(paths))
         return held
 
     def _extend_leases(self) -> None:
         agent, now = self._question.agent, self._services.hub.now()
-        if any(claim.owner == agent and claim.wants_extension(now) for claim in self._cache.own(now)):
+        if any(claim.holder == agent and claim.wants_extension(now) for claim in self._cache.own(now)):
             self._services.forwarder.keep_alive(agent)

@@ -33,7 +33,7 @@ async def kept_exclusive(services: Services, namespace: str) -> AsyncIterator[No
     async with services.claims.moving:
         replacements = []
         for claim in services.claims.state().claims.values():
-            is_here = services.team.names.host(claim.owner) == services.team.id
+            is_here = services.team.names.host(claim.holder) == services.team.id
             if claim.namespace == namespace and is_here and _process(claim):
                 replacements.append((_replacement_for(services, claim), relocation.homes_of(services, claim)))
         yield
@@ -60,7 +60,7 @@ def _replacement_for(services: Services, claim: Claim) -> TakeClaim:
         worktree=relocation.local_tree(services, claim),
         paths=tuple(map(from_wire, claim.paths)),
         ttl_s=MAXIMUM_TTL_SECONDS,
-        note=f"a command of {claim.owner} is still running",
+        note=f"a command of {claim.holder} is still running",
         process=_process(claim),
         origin=claim.origin,
         principal=of_user(os.geteuid()),

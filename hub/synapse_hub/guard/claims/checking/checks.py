@@ -74,7 +74,7 @@ class ClaimChecks:
         others = [claim for claim in claims if not self.lines.sessions.is_held_for(agent, claim)]
         if not all(self.lines.is_by_an_edit_here(claim, here) for claim in others):
             return []
-        return sorted({claim.owner for claim in others})
+        return sorted({claim.holder for claim in others})
 
     def judge_edit(
         self, agent: str, here: Checkout, paths: Sequence[str], *, claims: bool = False, tells_holder: bool = True

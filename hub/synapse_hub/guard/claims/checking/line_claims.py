@@ -166,7 +166,7 @@ class LineClaims:
         if newest.entry.lost or newest.entry.stashed:
             return False
         view = self.sessions.viewpoint(agent)
-        return all(rights.allows(view.relation_to(claim.owner), Verb.CARRY) for claim in claims)
+        return all(rights.allows(view.relation_to(claim.holder), Verb.CARRY) for claim in claims)
 
     def is_exclusive(self, agent: str, here: Checkout, recorder: Recorder, path: str) -> bool:
         """Return true if a claim keeps ``agent`` out of the whole file."""
@@ -176,10 +176,10 @@ class LineClaims:
 
     def is_by_an_edit_here(self, claim: Claim, here: Checkout) -> bool:
         """Return true for an automatic claim of an agent whose hooks report which lines it writes in ``here``."""
-        if claim.kind is not ClaimKind.AUTOMATIC or not self.sessions.has_hooks(claim.owner):
+        if claim.kind is not ClaimKind.AUTOMATIC or not self.sessions.has_hooks(claim.holder):
             return False
         # A claim without a worktree applies to the whole project, and may be for changes in another checkout.
-        session = self.sessions.get(claim.owner)
+        session = self.sessions.get(claim.holder)
         return bool(claim.worktree) or (session is not None and session.places == (here.outer.root,))
 
     def _of_others(self, agent: str, here: Checkout, path: str) -> list[Claim]:
@@ -201,7 +201,7 @@ def certain_agents(owners: Writers) -> list[str]:
 
 
 def _is_held_by_any(agents: Iterable[str], claim: Claim) -> bool:
-    return any(agent_names.related(claim.owner, agent) for agent in agents)
+    return any(agent_names.related(claim.holder, agent) for agent in agents)
 
 
 def _is_divisible(recorder: Recorder, path: str) -> bool:

@@ -48,7 +48,7 @@ class PersonsClaims:
     def is_persons(self, claim: Claim) -> bool:
         """Return true for an unrevoked claim of the user, unless a running `land` or `with` command took it."""
         return (
-            self.is_person(claim.owner)
+            self.is_person(claim.holder)
             and not claim.revoked
             and claim.kind not in (ClaimKind.LANDING, ClaimKind.COMMAND)
         )
@@ -162,11 +162,11 @@ class PersonsClaims:
 
     def _on_events(self, events: Sequence[Event]) -> None:
         for event in events:
-            if isinstance(event, ClaimReleased | LeaseExpired) and self.is_person(event.owner):
+            if isinstance(event, ClaimReleased | LeaseExpired) and self.is_person(event.holder):
                 self._forget_answers(event.key)
 
     def _on_team_claim_end(self, ended: Claim) -> None:
-        if self.is_person(ended.owner):
+        if self.is_person(ended.holder):
             self._forget_answers(ended.key)
 
     def _forget_answers(self, task: TaskKey) -> None:

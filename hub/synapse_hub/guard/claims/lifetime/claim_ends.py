@@ -48,7 +48,7 @@ class ClaimEnds:
 
     def has_automatic(self, agent: str, here: Checkout, path: str) -> bool:
         """Return true if an automatic claim of ``agent`` covers ``path``."""
-        return any(claim.owner == agent and covering(claim, [path]) for claim in self.automatic(here))
+        return any(claim.holder == agent and covering(claim, [path]) for claim in self.automatic(here))
 
     def survey_commit(self, here: Checkout, author: Author | None, files: Collection[str]) -> Ending:
         """Find what is still uncommitted after ``files`` were committed. Pass the result to `end`."""
@@ -69,7 +69,7 @@ class ClaimEnds:
 
     def clean_up(self, agent: str, here: Checkout) -> None:
         """End the agent's automatic claims on unchanged files, after its turn or after it has discarded changes."""
-        if any(claim.owner == agent for claim in self.automatic(here)):
+        if any(claim.holder == agent for claim in self.automatic(here)):
             self.end(here, Ending(Occasion.CLEAN_UP, agent, time.time(), unfinished=self.unfinished(here)))
 
     def end_without_lines(self, here: Checkout, paths: Sequence[str], since: float) -> None:

@@ -104,7 +104,7 @@ class ClaimPassing:
                     for recorder in self._recorders(ended.claim):
                         self._pass_on(ended, recorder)
                 except (SynapseError, OSError) as error:
-                    log.warning("the files of %s were not passed on: %s", ended.claim.owner, error)
+                    log.warning("the files of %s were not passed on: %s", ended.claim.holder, error)
 
     def _has_given_up(self, agent: str, recorder: Recorder, path: str) -> bool:
         """Return true if the agent's claim on the file was released or has expired since it last wrote there."""
@@ -116,7 +116,7 @@ class ClaimPassing:
 
     def _recorders(self, claim: Claim) -> Iterator[Recorder]:
         """Yield the recorders of the checkouts in which the claim may have been taken, and of their submodules."""
-        worktree, session = self._hub.state.worktrees.get(claim.worktree), self._sessions.get(session_of(claim.owner))
+        worktree, session = self._hub.state.worktrees.get(claim.worktree), self._sessions.get(session_of(claim.holder))
         places = [from_wire(worktree.root)] if worktree else session.places if session else ()
         roots = [*map(os.path.realpath, places)]
         for history in self._histories.running():
@@ -139,7 +139,7 @@ class ClaimPassing:
                 self._claim_for_others(ended, here, recorder, files)
 
     def _claim_for_others(self, ended: _Ended, here: Checkout, recorder: Recorder, files: Sequence[str]) -> None:
-        rules, holder = sharing.read(here), ended.claim.owner
+        rules, holder = sharing.read(here), ended.claim.holder
         by_successor = defaultdict[str, list[str]](list)
         for path in files:
             # Pass on only a file that is free now, and in which a claim lets other agents change other lines.

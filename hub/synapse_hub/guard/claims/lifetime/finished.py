@@ -75,7 +75,7 @@ class Ending:
         paths_with_lines = [
             path
             for path, writers in self.writers.items()
-            if not is_automatic or any(agent_names.related(writer, claim.owner) for writer in writers)
+            if not is_automatic or any(agent_names.related(writer, claim.holder) for writer in writers)
         ]
         by_known_writers, by_unknown_writers = (
             Paths(comparable(claim.worktree, paths_with_lines)),
@@ -109,9 +109,9 @@ def finished_paths(claim: Claim, ending: Ending, policy: Policy, activity: Check
 def _under_edit(claim: Claim, ending: Ending, activity: CheckoutActivity) -> Paths:
     """Return the paths of the ongoing edits that rely on ``claim``."""
     # An agent takes no claim of its own on a file that its subagent holds, so its edits rely on the subagent's claim.
-    parents = [agent for agent in activity.active if agent_names.acts_for(agent, claim.owner)]
+    parents = [agent for agent in activity.active if agent_names.acts_for(agent, claim.holder)]
     paths: list[str] = []
-    for editor in (claim.owner, *parents):
+    for editor in (claim.holder, *parents):
         # An agent that commits has finished the edits that it announced earlier, even if no hook has reported their
         # end. But if the commit is noticed late, the agent may have announced another edit since.
         has_committed = ending.occasion is Occasion.COMMIT and editor == ending.agent
@@ -129,7 +129,7 @@ def _candidates(claim: Claim, ending: Ending, policy: Policy) -> Sequence[str]:
         return ()
     is_automatic = claim.kind is ClaimKind.AUTOMATIC
     # A claim without a worktree applies to the whole project, and may be for changes in another checkout.
-    is_agents_own_here = is_automatic and bool(claim.worktree) and claim.owner == ending.agent
+    is_agents_own_here = is_automatic and bool(claim.worktree) and claim.holder == ending.agent
     match ending.occasion:
         case Occasion.COMMIT | Occasion.MERGE:
             touched = ending.touches(claim)
@@ -137,7 +137,7 @@ def _candidates(claim: Claim, ending: Ending, policy: Policy) -> Sequence[str]:
                 # Ignored files are released too, since no commit will ever contain them.
                 return [*touched, *{*ending.ignored}.intersection(claim.scope())]
             # The user has committed files that an agent session had claimed.
-            outranked = ending.by_user and agent_names.is_session(claim.owner) and not _is_named_mcp_task(claim)
+            outranked = ending.by_user and agent_names.is_session(claim.holder) and not _is_named_mcp_task(claim)
             if outranked and policy.release_on(AUTOMATIC) == ending.occasion.value:
                 return [path for path in touched if path in ending.files]  # a directory stays claimed
             return ()
@@ -157,7 +157,7 @@ def _is_named_mcp_task(claim: Claim) -> bool:
 
     Such an agent's commits look like the user's. Its first commit must not end a task that has further steps.
     """
-    return agent_names.is_mcp_agent(claim.owner) and not _GENERATED_TASK.fullmatch(claim.task_id)
+    return agent_names.is_mcp_agent(claim.holder) and not _GENERATED_TASK.fullmatch(claim.task_id)
 
 
 def _exactly_in_files(claim: Claim, ending: Ending) -> list[str]:

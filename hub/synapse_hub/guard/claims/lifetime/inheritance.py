@@ -31,7 +31,7 @@ def inheritable(services: Services, sessions: Sessions, agent: str, here: Checko
         # In a submodule, `outer` is the superproject.
         if checkout.branch(here.outer.git_dir) not in work_branches:
             continue
-        holder_ended_before_session_began = sessions.actors.has_preceded(session_of(claim.owner), session)
+        holder_ended_before_session_began = sessions.actors.has_preceded(session_of(claim.holder), session)
         if holder_ended_before_session_began:
             found.append(claim)
     return found

@@ -39,10 +39,10 @@ class MoveNotices:
         """
         claimed = defaultdict[str, set[str]](set)
         for claim in self._services.claims.around(here.namespace(), here.tree()):
-            if claim.owner != commit.agent and commit.touches(claim):
+            if claim.holder != commit.agent and commit.touches(claim):
                 held = [*filter(Paths(claim.scope()).touch, sorted(commit.files))]
-                claimed[session_of(claim.owner)].update(held)
-                self._tell_owner(here, commit, tip, claim.owner, held, by_edits=claim.kind is ClaimKind.AUTOMATIC)
+                claimed[session_of(claim.holder)].update(held)
+                self._tell_owner(here, commit, tip, claim.holder, held, by_edits=claim.kind is ClaimKind.AUTOMATIC)
         # Several agents may have lines in a file, but only one of them holds the claim. Notify the others too.
         for agent in self._sessions.in_checkout(here.root):
             if agent == session_of(agent) and not agent_names.related(agent, commit.agent):
@@ -83,7 +83,7 @@ class MoveNotices:
         landed = landing_journal.planned_paths(here.git_dir, refs.head(here.git_dir))
         paths = set(paths).difference(map(here.spell, landed))
         question = Query("", here.namespace(), here.tree(), action.value)
-        present = {claim.owner for claim in self._services.claims.in_worktree(here.tree())}
+        present = {claim.holder for claim in self._services.claims.in_worktree(here.tree())}
         agents = self._sessions.in_checkout(here.root)
         present.update(agents)
         # Ana claims a file and then pulls. If no other agent here may have moved HEAD, the move is no news to her.

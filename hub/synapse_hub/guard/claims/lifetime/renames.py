@@ -64,7 +64,7 @@ def _may_be_by_holder(commit: Ending, claim: Claim) -> bool:
     if commit.by_user or not commit.agent:
         return True
     # Two agents are "related" if they are the same, or if one is a subagent of the other.
-    return related(commit.agent, claim.owner)
+    return related(commit.agent, claim.holder)
 
 
 def _new_names(here: Checkout, claim: Claim, move: ReflogMove) -> set[str]:

@@ -51,7 +51,7 @@ class ClaimUpkeep:
         team, now = self._services.team, self._services.hub.now()
         self._ending_runs = {key: request for key, request in self._ending_runs.items() if not request.done()}
         for claim in self._services.claims.state().claims.values():
-            is_run_here = claim.process and claim.live(now) and team.names.host(claim.owner) == team.id
+            is_run_here = claim.process and claim.live(now) and team.names.host(claim.holder) == team.id
             if is_run_here and claim.key not in self._ending_runs and _is_gone(claim.process):
                 self._ending_runs[claim.key] = self._loop.start(self._end_run(claim))
 
@@ -61,7 +61,7 @@ class ClaimUpkeep:
         The request names the run's process, so it cannot end the claim of a later attempt at the task.
         """
         services = self._services
-        release = made_from(claim, ReleaseClaim, agent=claim.owner, epoch=None, force=True, reason_text=_GONE)
+        release = made_from(claim, ReleaseClaim, agent=claim.holder, epoch=None, force=True, reason_text=_GONE)
         await in_own_thread(services.guard_parts().before_release, release, claim)
         granting = services.team.resolve(claim.namespace)
         if granting.kind != "remote":
@@ -88,8 +88,8 @@ class ClaimUpkeep:
         """
         hub = self._services.hub
         for claim in self._services.claims.forwarded():
-            if claim.owner in hub.state.names.live and claim.wants_extension(hub.now()):
-                self._services.forwarder.keep_alive(claim.owner)
+            if claim.holder in hub.state.names.live and claim.wants_extension(hub.now()):
+                self._services.forwarder.keep_alive(claim.holder)
 
 
 def _was_killed(claim: Claim) -> bool:

@@ -162,7 +162,7 @@ class MergeWatch(KnownMerges):
     def _own_claims(self) -> list[Claim]:
         """List this machine's claims on files."""
         state, names, now = self._services.claims.state(), self._services.team.names, self._services.hub.now()
-        agents = [agent for agent in state.by_owner if names.host(agent) == names.me]
+        agents = [agent for agent in state.by_holder if names.host(agent) == names.me]
         claims = [*state.owned(agent, now) for agent in agents]
         return [claim for claim in claims if claim.worktree != NAMES_TREE]
 
@@ -312,5 +312,5 @@ def _counts_as_holder(claim: Claim, writers: Collection[str]) -> bool:
     If the holder is an agent's session with a generated name, such as ``claude-1``, a writer must be that agent, its
     subagent or its parent. For the user or a chosen name, any writer counts: the user's agents may do her work.
     """
-    is_holder = any(agent_names.related(writer, claim.owner) for writer in writers)
-    return is_holder or not agent_names.is_session(claim.owner)
+    is_holder = any(agent_names.related(writer, claim.holder) for writer in writers)
+    return is_holder or not agent_names.is_session(claim.holder)

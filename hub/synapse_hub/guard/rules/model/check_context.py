@@ -265,7 +265,7 @@ class CheckContext:
                 if PERSON in others and state.base and state.copy.mode != GITLINK:
                     edited.append(path)
         claims = self._claims_of_others(here)
-        agents.update(claim.owner for claim in claims)
+        agents.update(claim.holder for claim in claims)
         hidden = hidden_files(here, edited)
         return AtWork(
             tuple(map(self.holder, sorted(agents))),
@@ -283,8 +283,8 @@ class CheckContext:
         claims = self.claims.machine.in_worktree(here.tree())
         claims = [claim for claim in claims if not self.claims.persons.is_persons(claim)]
         claims = [claim for claim in claims if not self.sessions.is_held_for(self.agent, claim)]
-        present = KnownActors(self.sessions.env).not_ended({claim.owner for claim in claims})
-        return [claim for claim in claims if claim.owner in present]
+        present = KnownActors(self.sessions.env).not_ended({claim.holder for claim in claims})
+        return [claim for claim in claims if claim.holder in present]
 
 
 # A factory that makes the context for an author in a checkout, for a check outside any tool call.
