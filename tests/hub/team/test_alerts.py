@@ -1,5 +1,7 @@
 """The user hears at once that a colleague holds a file that she has saved, or that her own claim is gone."""
 
+import os
+import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
@@ -52,6 +54,22 @@ def test_a_later_claim_alerts_too_and_a_discard_or_seen_ends_that(people):
     assert [item["text"].rpartition(": ")[2] for item in bob.alerts()] == ["src/b.py"]
     assert "1 claim warning" in bob.sh("synapse-git seen")
     assert bob.alerts() == bob.notifications() == []
+
+
+def test_the_alert_ends_if_the_change_has_left_the_checkout_while_the_hub_was_busy(people):
+    """Afterwards HEAD is at the same commit as before, and the edit history has no new entry."""
+    ana, bob = people
+    ana.sh("synapse-git claim src -t redraw")
+    bob.sh("git switch -qc work; echo mine >>src/a.py")
+    settle(ana, bob)
+    assert bob.alerts()
+    hub = bob.hub_pid()
+    os.kill(hub, signal.SIGSTOP)
+    try:
+        bob.sh("git -c core.hooksPath=none commit -qam mine; git -c core.hooksPath=none switch -q main")
+    finally:
+        os.kill(hub, signal.SIGCONT)
+    assert not bob.alerts()
 
 
 def test_pulling_claimed_files_is_no_news(people):

@@ -27,7 +27,7 @@ class GuardSurroundings:
     _presence: Presence
     _histories: Histories
     _alerts: Alerts
-    # By root: the id of the edit history's newest entry, and the user's changed files at that time.
+    # By root: the state of the edit history, and the user's changed files at that time.
     _users_files: dict[str, tuple[object, list[FileAtRisk]]] = field(default_factory=dict)
 
     def open_checkout(self, root: str) -> Checkout:
@@ -61,18 +61,20 @@ class GuardSurroundings:
 
     def _changed_by_user(self, watched: WatchedCheckout, newest_entry: int) -> list[FileAtRisk]:
         """Return the files with uncommitted changes of the user. What a merge or a rebase has written is not hers."""
-        # A commit adds no entry to the history.
-        stamp = newest_entry, refs.head(watched.recorder.tree.git_dir)
+        git_dir = watched.recorder.tree.git_dir
+        # A commit adds no entry to the history, and HEAD may be back at the same commit by now. Only a sync shows that.
+        stamp = newest_entry, refs.head(git_dir)
         read_at, files = self._users_files.get(watched.root, (None, []))
-        if read_at == stamp:
+        if read_at == (stamp, watched.synced_at):
             return files
         if _paths_of_user(watched):
             # The files that a slow pull has written look like her changes, until the history has recorded its end.
-            if operations.has_fresh_lock(watched.recorder.tree.git_dir):
+            if operations.has_fresh_lock(git_dir):
                 return files
             watched.sync()
+        read_at = stamp, watched.synced_at
         files = self._files(watched.root, _paths_of_user(watched))
-        self._users_files[watched.root] = stamp, files
+        self._users_files[watched.root] = read_at, files
         return files
 
     def _files(self, root: str, paths: Collection[str]) -> list[FileAtRisk]:
