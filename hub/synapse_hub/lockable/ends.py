@@ -30,9 +30,7 @@ _ENDS_LOCKABLE_CLAIM = (*_ENDS_ANY_CLAIM, EndCause.RELEASED, EndCause.EXPIRED)
 
 def of_part(part: Claim, cause: EndCause, protected: VersionsByPath, now: float) -> ClaimEnd:
     """Describe the end of a claim, or of a part of it. ``protected`` has the versions of all files."""
-    claims = ClaimsByPath([part])
-    versions = {path: its_versions for path, its_versions in protected.items() if any(claims.on(path))}
-    return ClaimEnd(replace(part, report=None, checkpoint=None), now, cause, versions)
+    return ClaimEnd(replace(part, report=None, checkpoint=None), now, cause, _versions_under(part, protected))
 
 
 def between(before: Iterable[Claim], after: Iterable[Claim], protected: VersionsByPath, now: float) -> list[ClaimEnd]:
@@ -62,12 +60,15 @@ def _explained(end: ClaimEnd, messages: Iterable[MessageSent]) -> ClaimEnd:
     return end
 
 
-def silenced(ends: Iterable[ClaimEnd]) -> dict[ClaimPath, set[str]]:
-    """Return the versions that claim nothing again."""
+def silenced(ends: Iterable[ClaimEnd], held: Sequence[Claim] = ()) -> dict[ClaimPath, set[str]]:
+    """Return the versions that claim nothing again. An end does not count while ``held`` still has the same grant."""
     found: dict[ClaimPath, set[str]] = {}
     for end in ends:
-        if end.cause in (_ENDS_LOCKABLE_CLAIM if end.claim.is_lockable else _ENDS_ANY_CLAIM):
-            for path, versions in (end.versions or {}).items():
+        if end.cause not in (_ENDS_LOCKABLE_CLAIM if end.claim.is_lockable else _ENDS_ANY_CLAIM):
+            continue
+        same_grant = ClaimsByPath(claim for claim in held if claim.epoch == end.claim.epoch)
+        for path, versions in (end.versions or {}).items():
+            if not any(same_grant.on(path)):
                 found.setdefault(path, set()).update(versions)
     return found
 
@@ -75,25 +76,59 @@ def silenced(ends: Iterable[ClaimEnd]) -> dict[ClaimPath, set[str]]:
 def still_relevant(
     ends: Iterable[ClaimEnd], own: Sequence[Claim], existing: VersionsByPath, changed: Collection[ClaimPath], now: float
 ) -> list[ClaimEnd]:
-    """Cut ``ends`` down to the files that are not claimed again, and the versions that still exist.
+    """Cut ``ends`` down to what may still silence a version or raise an alert.
 
-    ``changed`` has all files with a change, also those without versions.
+    ``existing`` has the versions that this machine still has. ``changed`` has all files with a change, also those
+    without versions.
     """
     kept = []
     for end in ends:
+        if overruled := _under_newer_claim(end, own, existing):
+            kept.append(overruled)
         is_recent = now - end.at < _LATE_S
-        # A release is noted before it is sent, so the same grant may still be there.
-        again = ClaimsByPath(claim for claim in own if not (is_recent and claim.epoch == end.claim.epoch))
-        paths = listed_paths(end.claim) or [ClaimPath("")]
-        part = narrowed(end.claim, {path for path in paths if not any(again.on(path))})
-        if not part:
-            continue
-        ended = of_part(part, end.cause, existing, now).versions if end.versions is None else end.versions
-        left = {path: versions & existing.get(path, frozenset()) for path, versions in (ended or {}).items()}
-        left = {path: versions for path, versions in left.items() if versions and not any(again.on(path))}
-        under_part = ClaimsByPath([part])
-        has_alert = bool(end.notice) and any(any(under_part.on(path)) for path in changed)
-        awaits_message = is_recent and not end.notice
-        if has_alert or awaits_message or silenced([replace(end, versions=left)]):
-            kept.append(replace(end, claim=part, versions=left))
+        if rest := _not_claimed_again(end, own, existing, is_recent=is_recent):
+            under_rest = ClaimsByPath([rest.claim])
+            has_alert = bool(end.notice) and any(any(under_rest.on(path)) for path in changed)
+            awaits_message = is_recent and not end.notice
+            if has_alert or awaits_message or silenced([rest]):
+                kept.append(rest)
     return kept
+
+
+def _under_newer_claim(end: ClaimEnd, own: Sequence[Claim], existing: VersionsByPath) -> ClaimEnd | None:
+    """Return the part of ``end`` whose files a newer version has claimed again. It raises no alert.
+
+    If the newer version is undone, the ended ones must not keep the new claim alive.
+    """
+    newer = ClaimsByPath(claim for claim in own if claim.is_lockable and claim.epoch != end.claim.epoch)
+    left = _still_existing(silenced([end]), existing)
+    left = {path: versions for path, versions in left.items() if any(newer.on(path))}
+    part = narrowed(end.claim, set(left)) if left else None
+    return replace(end, claim=part, versions=left, notice="") if part else None
+
+
+def _not_claimed_again(
+    end: ClaimEnd, own: Sequence[Claim], existing: VersionsByPath, *, is_recent: bool
+) -> ClaimEnd | None:
+    """Return the part of ``end`` whose files none of the claims ``own`` has."""
+    # A release is noted before it is sent, so the same grant may still be there.
+    again = ClaimsByPath(claim for claim in own if not (is_recent and claim.epoch == end.claim.epoch))
+    paths = listed_paths(end.claim) or [ClaimPath("")]
+    part = narrowed(end.claim, {path for path in paths if not any(again.on(path))})
+    if not part:
+        return None
+    ended = _versions_under(part, existing) if end.versions is None else end.versions
+    left = {path: versions for path, versions in _still_existing(ended, existing).items() if not any(again.on(path))}
+    return replace(end, claim=part, versions=left)
+
+
+def _still_existing(
+    ended: Mapping[ClaimPath, Collection[str]], existing: VersionsByPath
+) -> dict[ClaimPath, frozenset[str]]:
+    common = {path: existing[path].intersection(versions) for path, versions in ended.items() if path in existing}
+    return {path: versions for path, versions in common.items() if versions}
+
+
+def _versions_under(claim: Claim, versions: VersionsByPath) -> dict[ClaimPath, frozenset[str]]:
+    claims = ClaimsByPath([claim])
+    return {path: of_path for path, of_path in versions.items() if any(claims.on(path))}

@@ -135,15 +135,20 @@ class ClaimSteps(NamedTuple):
 
 def live_changes(changes: Iterable[UnmergedChange], known: ProjectClaims) -> ChangesByPath:
     """Return the changes that call for a claim."""
-    held, silenced = ClaimsByPath(known.held), ends.silenced(known.ends)
-    live = []
+    unreplaced = _without([change for change in changes if change.is_lockable], known.replaced)
+    live = by_path(_without(unreplaced, ends.silenced(known.ends, known.held)))
+    # Once a newer version has claimed a file again, the claim protects the silenced versions too.
+    held = ClaimsByPath(known.held)
+    return live | by_path(change for change in unreplaced if change.path in live and any(held.on(change.path)))
+
+
+def _without(changes: Iterable[UnmergedChange], versions: Mapping[ClaimPath, Collection[str]]) -> list[UnmergedChange]:
+    """Take ``versions`` out of the changes, and leave out each change that has none left."""
+    found = []
     for change in changes:
-        versions = change.versions.difference(known.replaced.get(change.path, ()))
-        if change.path in silenced and not any(held.on(change.path)):
-            versions -= silenced[change.path]
-        if versions and change.is_lockable:
-            live.append(change if versions == change.versions else replace(change, versions=versions))
-    return by_path(live)
+        if left := change.versions.difference(versions.get(change.path, ())):
+            found.append(change if left == change.versions else replace(change, versions=left))
+    return found
 
 
 def plan(live: ChangesByPath, known: ProjectClaims) -> ClaimSteps:

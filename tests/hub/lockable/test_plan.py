@@ -96,6 +96,13 @@ CASES = {
     "a released version claims nothing": ([A], [], {"ends": [ended(EndCause.RELEASED, OURS)]}, []),
     "an expired version claims nothing": ([A], [], {"ends": [ended(EndCause.EXPIRED, OURS)]}, []),
     "a newer version claims again": ([change("a", "a2")], [], {"ends": [ended(EndCause.FORCED, OURS)]}, ["take a"]),
+    "a release under way is left to its sender": ([A], [OURS], {"ends": [ended(EndCause.RELEASED, OURS)]}, []),
+    "a released version keeps no newer claim": (
+        [A],
+        [replace(OURS, epoch=2)],
+        {"ends": [ended(EndCause.RELEASED, OURS)]},
+        ["give up a"],
+    ),
     "a claim that vanished comes back": ([A], [], {"ends": [ended(EndCause.UNKNOWN, OURS)]}, ["take a"]),
     "a released typed claim passes on": ([A], [], {"ends": [ended(EndCause.RELEASED, TYPED)]}, ["take a"]),
     "a forced typed claim does not": ([A], [], {"ends": [ended(EndCause.FORCED, TYPED)]}, []),

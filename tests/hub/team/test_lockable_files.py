@@ -342,6 +342,18 @@ def test_only_a_release_that_names_the_file_frees_it(team):
     assert settled(owner, member) == {"boat.png", "dock.png"}
 
 
+def test_a_save_that_is_undone_does_not_bring_a_released_claim_back(team):
+    owner, member = team
+    sh(member, "echo more >>boat.png; git commit -qam boat")
+    assert settled(owner, member) == {"boat.png"}
+    member.done("synapse-git", "release", "boat.png")
+    assert not settled(owner, member)
+    member.write("boat.png", "by accident\n")
+    assert settled(owner, member) == {"boat.png"}
+    member.done("git", "restore", "boat.png")
+    assert not settled(owner, member)
+
+
 def test_a_refused_change_gets_the_file_when_its_holder_is_done(team):
     owner, member = team
     owner.write("boat.png")
