@@ -1,145 +1,83 @@
 """Decide which lockable files to take and to free, from this machine's changes and the known claims. Start at `plan`.
 
-The "owner" is the hub that grants a project's claims, and a "colleague" is anybody on another machine. This module does
-no I/O. Spec: INV-LK-1
+A machine holds a file for as long as it has an unmerged change of it. It reports its versions to the "owner", which is
+the hub that grants a project's claims. From that report, any machine that fetches the merge can prove it, and free the
+file. A "colleague" is anybody on another machine.
+
+This module does no I/O. Spec: INV-LK-1
 """
 
-import hashlib
-import itertools
-import math
-from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from synapse_git.agents import agent_names
-from synapse_git.base.claim_kinds import ClaimKind
-from synapse_git.base.constants import MAX_DECLARED_PATHS
-from synapse_git.base.repo_paths import fold, from_wire
-from synapse_git.claimed_work.report import FileLine, WorkReport
-from synapse_hub.core.claim import Claim, machine_of
-from synapse_hub.lockable import ends, reports
-from synapse_hub.lockable.changes import (
-    ChangesByPath,
-    ClaimPath,
-    ClaimsByPath,
-    ClonePlace,
-    UnmergedChange,
-    by_path,
-    listed_paths,
-)
-from synapse_hub.lockable.ledger import ClaimEnd
+from synapse_git.base.repo_paths import fold
+from synapse_git.claimed_work.report import WorkReport
+from synapse_hub.core.claim import Claim
+from synapse_hub.lockable import ends, new_claims, reports
+from synapse_hub.lockable.changes import ChangesByPath, ClaimPath, ClaimsByPath, UnmergedChange, by_path, listed_paths
+from synapse_hub.lockable.claim_steps import ClaimStep, ClaimSteps, DropFiles, FreeFiles, ReportFiles, TakeFiles
+from synapse_hub.lockable.known_claims import ProjectClaims, is_colleagues
+from synapse_hub.lockable.new_claims import takes_over
+
+__all__ = [
+    "ClaimStep",
+    "ClaimSteps",
+    "DropFiles",
+    "FreeFiles",
+    "ProjectClaims",
+    "ReportFiles",
+    "TakeFiles",
+    "live_changes",
+    "plan",
+    "takes_over",
+]
 
 # A further change renews a claim only this often, since each renewal is written to the journal and sent to the team.
 _RENEW_EVERY_S = 3600.0
 
 
-class ProjectClaims(NamedTuple):
-    """What this machine knows of a project's claims.
+class _CaselessChanges:
+    """Finds the changes of a file. Letter case is ignored, since a claim may spell the file differently."""
+
+    def __init__(self, changes: ChangesByPath) -> None:
+        self._by_folded_path: dict[str, list[UnmergedChange]] = {}
+        for path, of_path in changes.items():
+            self._by_folded_path.setdefault(fold(path), []).extend(of_path)
+
+    def has(self, path: ClaimPath) -> bool:
+        return fold(path) in self._by_folded_path
+
+    def of(self, path: ClaimPath) -> list[UnmergedChange]:
+        return self._by_folded_path.get(fold(path), [])
+
+
+class _HeldFiles(NamedTuple):
+    """A lockable claim of this machine, and the present state of its files.
 
     Attributes:
-        claims: those of all machines that count in all checkouts, and this machine's that count in one.
-        clock_ahead_s: how far the wall clock is ahead of the clock of the claims' times.
-        replaced: the versions that a merged version has overwritten.
-        merged: the held files of which a version has been merged.
-        proved: the files whose reported versions this machine has found in their base. A key is the task and the epoch
-            of a claim, or of a part that another has taken over.
-        undecided: the held files that must not be freed yet, since a clone that may have changed them was never read.
-        now: the Unix time.
+        changes: has each file of the claim. The list of an unchanged file is empty.
+        report: the report that the claim should have, or None if none can be made now.
     """
 
-    claims: Sequence[Claim] = ()
-    clock_ahead_s: float = 0.0
-    ends: Sequence[ClaimEnd] = ()
-    replaced: Mapping[ClaimPath, Collection[str]] = {}
-    merged: Collection[ClaimPath] = ()
-    proved: Mapping[tuple[str, int], Collection[ClaimPath]] = {}
-    undecided: Collection[ClaimPath] = ()
-    now: float = math.inf
-
-    def proved_of(self, claim: Claim) -> tuple[ClaimPath, ...]:
-        proved = self.proved.get((claim.task_id, claim.epoch), ())
-        return tuple(path for path in listed_paths(claim) if path in proved) if proved else ()
-
-    @property
-    def own(self) -> list[Claim]:
-        """The claims of this machine that protect files for longer than an edit."""
-        lasting = (claim for claim in self.claims if claim.kind.is_lasting and not claim.revoked)
-        return [claim for claim in lasting if not machine_of(claim.holder)]
-
-    @property
-    def held(self) -> list[Claim]:
-        """The lockable claims of this machine."""
-        return [claim for claim in self.own if claim.is_lockable]
-
-
-class TakeFiles(NamedTuple):
-    """Add ``paths``, which were changed in ``place``, to the claim ``task_id``. That also renews the claim.
-
-    ``lines`` has those of them that are to be taken over from a colleague.
-    """
-
-    task_id: str
-    paths: tuple[ClaimPath, ...]
-    place: ClonePlace
-    lines: tuple[FileLine, ...] = ()
-
-
-class FreeFiles(NamedTuple):
-    """Take ``paths`` out of ``claim``, because their changes are merged, or else gone."""
-
     claim: Claim
-    paths: tuple[ClaimPath, ...]
-    is_merged: bool
-
-
-class ReportFiles(NamedTuple):
-    claim: Claim
-    report: WorkReport
-
-    @property
-    def is_urgent(self) -> bool:
-        """Whether a file has a new version. Until the owner knows that, a colleague could take the file over."""
-        reported = {from_wire(line.path): line.versions for line in (self.claim.report or self.report).lines}
-        return any(
-            not set(line.versions) <= set(reported.get(from_wire(line.path), line.versions))
-            for line in self.report.lines
-        )
-
-
-class DropFiles(NamedTuple):
-    """Keep ``paths`` from returning to an earlier holder, whose part of ``claim`` has the epoch ``part_epoch``."""
-
-    claim: Claim
-    part_epoch: int
-    paths: tuple[ClaimPath, ...]
-
-
-type ClaimStep = TakeFiles | FreeFiles | ReportFiles | DropFiles
-
-
-class ClaimSteps(NamedTuple):
-    """The requests to send to the owner. Each changes its claim, so plan again after each kind.
-
-    Attributes:
-        proved: the files whose merge this machine has proved from their claim's report.
-    """
-
-    proved: list[FreeFiles]
-    takes: list[TakeFiles]
-    frees: list[FreeFiles]
-    reports: list[ReportFiles]
-    drops: list[DropFiles]
+    changes: ChangesByPath
+    report: WorkReport | None
 
 
 def live_changes(changes: Iterable[UnmergedChange], known: ProjectClaims) -> ChangesByPath:
-    """Return the changes that call for a claim."""
-    unreplaced = _without([change for change in changes if change.is_lockable], known.replaced)
+    """Return the changes that call for a claim.
+
+    A version calls for none if a merge has replaced it, or if it is "silenced" because its claim was ended for good.
+    """
+    lockable = [change for change in changes if change.is_lockable]
+    unreplaced = _without(lockable, known.replaced)
     live = by_path(_without(unreplaced, ends.silenced(known.ends, known.held)))
     # Once a newer version has claimed a file again, the claim protects the silenced versions too.
     held = ClaimsByPath(known.held)
-    return live | by_path(change for change in unreplaced if change.path in live and any(held.on(change.path)))
+    of_held_files = [change for change in unreplaced if change.path in live and any(held.on(change.path))]
+    return live | by_path(of_held_files)
 
 
 def _without(changes: Iterable[UnmergedChange], versions: Mapping[ClaimPath, Collection[str]]) -> list[UnmergedChange]:
@@ -153,107 +91,91 @@ def _without(changes: Iterable[UnmergedChange], versions: Mapping[ClaimPath, Col
 
 def plan(live: ChangesByPath, known: ProjectClaims) -> ClaimSteps:
     """Return the steps after which this machine holds exactly its ``live`` changes that nobody else holds."""
-    by_folded: ChangesByPath = {}
-    for path, of_path in live.items():
-        by_folded.setdefault(ClaimPath(fold(path)), []).extend(of_path)
+    changes = _CaselessChanges(live)
+    held = [_held_files(claim, changes, known) for claim in known.held]
+    return ClaimSteps(
+        proved=[*_proved_of_colleagues(known), *_proved_of_own(held, known)],
+        takes=[*new_claims.requests(live, known.claims), *_renewals(held, known)],
+        frees=list(_frees(held, known)),
+        reports=list(_new_reports(held)),
+        drops=list(_drops(changes, known)),
+    )
 
-    steps = ClaimSteps([], [*_takes(live, known)], [], [], [*_drops(by_folded, known)])
-    for claim in known.claims:
-        if machine_of(claim.holder) and not claim.revoked and known.proved_of(claim):
-            steps.proved.append(FreeFiles(claim, known.proved_of(claim), is_merged=True))
-    for claim in known.held:
-        changes = {path: by_folded.get(ClaimPath(fold(path)), []) for path in listed_paths(claim)}
-        steps.takes.extend(_renewal(claim, changes, known))
-        steps.frees.extend(_frees(claim, changes, known))
-        if claim.report is None or not changes.keys().isdisjoint(known.undecided):
+
+def _held_files(claim: Claim, all_changes: _CaselessChanges, known: ProjectClaims) -> _HeldFiles:
+    changes = {path: all_changes.of(path) for path in listed_paths(claim)}
+    accepts_reports = claim.report is not None
+    has_undecided_file = any(path in known.undecided for path in changes)
+    if not accepts_reports or has_undecided_file:
+        return _HeldFiles(claim, changes, report=None)
+    return _HeldFiles(claim, changes, reports.of(changes))
+
+
+def _proved_of_colleagues(known: ProjectClaims) -> Iterator[FreeFiles]:
+    """Free the colleagues' files whose merge this machine has fetched. Their machines may be off."""
+    for claim in known.of_colleagues:
+        if proved := known.proved_of(claim):
+            yield FreeFiles(claim, proved, is_merged=True)
+
+
+def _proved_of_own(held: Iterable[_HeldFiles], known: ProjectClaims) -> Iterator[FreeFiles]:
+    """Free this machine's files whose merge was fetched in another clone than the one with the change."""
+    for claim, _, report in held:
+        # The proof is of the claim's report, so it says nothing about changes since.
+        is_report_current = report is not None and report == claim.report
+        if is_report_current and (proved := known.proved_of(claim)):
+            yield FreeFiles(claim, proved, is_merged=True)
+
+
+def _renewals(held: Iterable[_HeldFiles], known: ProjectClaims) -> Iterator[TakeFiles]:
+    """Renew each claim whose newest change was made long after its last renewal."""
+    for claim, changes, _ in held:
+        of_all_files = [*of_path for of_path in changes.values()]
+        if not of_all_files:
             continue
-        report = reports.of(changes)
-        if report != claim.report:
-            steps.reports.append(ReportFiles(claim, report))
-        elif known.proved_of(claim):
-            # The merge was fetched in another clone than the one with the change.
-            steps.proved.append(FreeFiles(claim, known.proved_of(claim), is_merged=True))
-    return steps
+        newest = max(of_all_files, key=lambda change: change.made_at)
+        # After the clock was set back, a change may seem to be from the future. No renewal would ever catch up with it.
+        changed_at = min(newest.made_at, known.now)
+        renewed_at = claim.granted_at + known.clock_ahead_s
+        if changed_at > renewed_at + _RENEW_EVERY_S:
+            # Taking one file again renews the whole claim.
+            paths = tuple(path for path, of_path in changes.items() if newest in of_path)
+            yield TakeFiles(claim.task_id, paths, newest.place)
 
 
-def _takes(live: ChangesByPath, known: ProjectClaims) -> Iterator[TakeFiles]:
-    """Yield the requests for the files that nothing protects. Each branch of a clone has claims of its own."""
-    claims = ClaimsByPath(known.claims)
-    paths_by_name, places = defaultdict[str, list[ClaimPath]](list), dict[str, ClonePlace]()
-    lines: dict[ClaimPath, FileLine] = {}
-    for path, changes in sorted(live.items()):
-        on_path = [*claims.on(path)]
-        if not any(change.place.is_unseen for change in changes) and takes_over(changes, on_path):
-            on_path, lines[path] = [], reports.line(path, changes)
-        for change in changes:
-            # What cannot be read keeps its claim, but takes none.
-            if not change.place.is_unseen and not any(_stands_in_the_way(claim, change) for claim in on_path):
-                name = repr((change.place.worktree, change.place.prefix, change.place.branch))
-                paths_by_name[name].append(path)
-                places.setdefault(name, change.place)
-                break
-
-    by_task = {claim.task_id: claim for claim in known.claims}
-    for name, paths in paths_by_name.items():
-        for number in itertools.count():
-            task_id = ClaimKind.LOCKABLE.value + hashlib.sha256(f"{name} {number}".encode()).hexdigest()[:8]
-            room = _room_in(by_task.get(task_id))
-            if batch := paths[:room]:
-                yield TakeFiles(
-                    task_id, tuple(batch), places[name], tuple(lines[path] for path in batch if path in lines)
-                )
-            del paths[:room]
-            if not paths:
-                break
+def _frees(held: Iterable[_HeldFiles], known: ProjectClaims) -> Iterator[FreeFiles]:
+    """Free the held files that have no change any more."""
+    for claim, changes, _ in held:
+        unchanged = tuple(path for path, of_path in changes.items() if not of_path and path not in known.undecided)
+        merged = tuple(path for path in unchanged if path in known.merged)
+        # A second request would name an outdated epoch, so files that were given up wait for the next plan.
+        if merged:
+            yield FreeFiles(claim, merged, is_merged=True)
+        elif unchanged:
+            yield FreeFiles(claim, unchanged, is_merged=False)
 
 
-def takes_over(changes: Sequence[UnmergedChange], on_path: Iterable[Claim]) -> bool:
-    """Return true if a colleague holds a file, and its ``changes`` were made on all of her versions."""
-    made_on = {*change.made_on for change in changes}
-    of_others = [claim for claim in on_path if machine_of(claim.holder) or claim.revoked]
-    return bool(of_others) and all(claim.yields(changes[0].path, made_on) for claim in of_others)
+def _new_reports(held: Iterable[_HeldFiles]) -> Iterator[ReportFiles]:
+    for claim, _, report in held:
+        if report is not None and report != claim.report:
+            yield ReportFiles(claim, report)
 
 
-def _drops(by_folded: ChangesByPath, known: ProjectClaims) -> Iterator[DropFiles]:
-    """Yield the requests for the taken-over files whose earlier holder has nothing left to merge."""
+def _drops(changes: _CaselessChanges, known: ProjectClaims) -> Iterator[DropFiles]:
+    """Keep a file that was taken over from returning to an earlier holder who has nothing left to merge."""
     for claim in known.claims:
-        for part in claim.earlier if not claim.revoked else ():
-            gone = [path for path in listed_paths(part) if fold(path) not in by_folded and path not in known.undecided]
-            if paths := known.proved_of(part) if machine_of(part.holder) else (*gone, *known.proved_of(part)):
-                yield DropFiles(claim, part.epoch, paths)
+        if claim.revoked:
+            continue
+        for part in claim.earlier:
+            if finished := _finished_files(part, changes, known):
+                yield DropFiles(claim, part.epoch, finished)
 
 
-def _stands_in_the_way(claim: Claim, change: UnmergedChange) -> bool:
-    """Return true if ``claim`` protects the change already, or keeps this machine from claiming its file."""
-    # A revoked claim has ended, but it delays new grants until its holder's machine has heard of that.
-    if machine_of(claim.holder) or claim.revoked or claim.is_lockable:
-        return True
-    if claim.kind is not ClaimKind.EXPLICIT:
-        return False
-    # A person's claim protects her changes in all her checkouts. An agent's protects them only where it was taken.
-    was_taken_there = not change.place.git_dir or change.place.worktree in (claim.worktree, claim.origin)
-    is_persons_shared_claim = not claim.worktree and not agent_names.is_session(claim.holder)
-    return was_taken_there or is_persons_shared_claim
-
-
-def _room_in(claim: Claim | None) -> int:
-    if claim is None:
-        return MAX_DECLARED_PATHS
-    return 0 if claim.revoked or machine_of(claim.holder) else MAX_DECLARED_PATHS - len(claim.paths)
-
-
-def _renewal(claim: Claim, changes: ChangesByPath, known: ProjectClaims) -> Iterator[TakeFiles]:
-    """Yield a request that renews the claim, if one of its files was changed long after the last renewal."""
-    newest = max((*of_path for of_path in changes.values()), key=lambda change: change.made_at, default=None)
-    # After the clock was set back, a change may seem to be from the future. No renewal would ever catch up with it.
-    if newest and min(newest.made_at, known.now) > claim.granted_at + known.clock_ahead_s + _RENEW_EVERY_S:
-        yield TakeFiles(claim.task_id, tuple(path for path in changes if newest in changes[path]), newest.place)
-
-
-def _frees(claim: Claim, changes: ChangesByPath, known: ProjectClaims) -> Iterator[FreeFiles]:
-    unchanged = [path for path in changes if not changes[path] and path not in known.undecided]
-    # The second request would name an outdated epoch, so files that were given up wait for the next plan.
-    if merged := tuple(path for path in unchanged if path in known.merged):
-        yield FreeFiles(claim, merged, is_merged=True)
-    elif unchanged:
-        yield FreeFiles(claim, tuple(unchanged), is_merged=False)
+def _finished_files(part: Claim, changes: _CaselessChanges, known: ProjectClaims) -> tuple[ClaimPath, ...]:
+    """Return the files of an earlier holder's ``part`` whose changes are gone or merged."""
+    proved = known.proved_of(part)
+    # Only her own machine can see that her change is gone.
+    if is_colleagues(part):
+        return proved
+    gone = [path for path in listed_paths(part) if not changes.has(path) and path not in known.undecided]
+    return (*gone, *proved)
