@@ -1,6 +1,10 @@
 """Decide which of this machine's changes are at risk, and word the alerts. Start at `find`.
 
-An alert lasts exactly as long as its cause. This module does no I/O.
+A change is at risk if a colleague holds its file, its claim was lost, the limit on claims leaves it unprotected, its
+base branch has a newer version, or this machine has a rival version elsewhere. An alert lasts exactly as long as its
+cause.
+
+The "owner" is the hub that grants a project's claims. This module does no I/O.
 """
 
 import posixpath
@@ -9,13 +13,13 @@ from typing import NamedTuple
 
 from synapse_git.base import path_lists, repo_paths, texts
 from synapse_git.protocol.alerts import Alert, AlertCause, SetAsideCommand
-from synapse_hub.core.claim import machine_of
+from synapse_hub.core.claim import Claim
 from synapse_hub.lockable.changes import ChangesByPath, ClaimPath, ClaimsByPath, ClonePlace, UnmergedChange, Where
-from synapse_hub.lockable.plan import ProjectClaims
+from synapse_hub.lockable.known_claims import ProjectClaims
 
 
 class FileAtRisk(NamedTuple):
-    """A changed file, as an alert names it: ``file`` is its path in the checkout ``root``."""
+    """A changed file. ``path`` is its name in claims, and ``file`` is its path in the checkout ``root``."""
 
     path: ClaimPath
     repository: str
@@ -45,6 +49,7 @@ class OwnersVersions(NamedTuple):
     unconfirmed: Collection[tuple[str, str]] = ()
 
     def outdates(self, change: UnmergedChange) -> bool:
+        """Return true if the file has a merged version that ``change`` does not build on."""
         newer = self.newer.get((change.place.base.commit, change.path))
         if newer is not None:
             return newer not in change.includes
@@ -67,31 +72,26 @@ def find(
         observed: the files of all changes, also of those that call for no claim.
         over_limit: the files for which the owner has refused a claim, since this machine has too many.
     """
-    made = {path: [one for one in changes if one.place.where is not Where.ANNOUNCED] for path, changes in live.items()}
-    made = {path: changes for path, changes in made.items() if changes}
-    found = [*_held(made, users_files, known), *_lost([*users_files, *observed], known)]
-    found += _unprotected(made, over_limit)
+    made = _without_announced(live)
+    found = [
+        *_held(made, users_files, known),
+        *_lost([*users_files, *observed], known),
+        *_unprotected(made, over_limit),
+    ]
     for changes in made.values():
-        found += [_outdated(change) for change in changes if change.is_outdated or owners.outdates(change)]
-        for change in sorted(changes, key=lambda change: -change.made_at) if len(changes) > 1 else ():
-            if _is_at_hand(change, changes) and (other := rival(change, changes)):
-                advice = "Git cannot merge the two, so go on there"
-                problem = f"this lacks your unmerged work {describe(other.place)}"
-                found.append(_with_way_out(change, AlertCause.RIVAL, problem, advice))
-    first: dict[object, Alert] = {}
-    for alert in found:
-        first.setdefault(alert.subject, alert)
-    return [*first.values()]
+        found += _outdated(changes, owners)
+        found += _rivals(changes)
+    return _first_per_subject(found)
 
 
 def rival(change: UnmergedChange, of_file: Sequence[UnmergedChange]) -> UnmergedChange | None:
     """Return a change of the same file in another checkout or branch, if neither builds on the other."""
     for other in of_file:
-        is_same_checkout = bool(other.place.git_dir) and other.place.git_dir == change.place.git_dir
-        is_one_line = change.builds_on(other) or other.builds_on(change)
+        is_same_checkout = _is_in_checkout(other.place) and other.place.git_dir == change.place.git_dir
+        have_diverged = not change.builds_on(other) and not other.builds_on(change)
         # A backport changes a file for another long-lived branch, and is never merged with the original.
         has_same_base = other.place.base.name == change.place.base.name
-        if has_same_base and not is_same_checkout and not is_one_line and _is_at_hand(other, of_file):
+        if has_same_base and have_diverged and not is_same_checkout and _is_in_progress(other, of_file):
             return other
     return None
 
@@ -109,72 +109,93 @@ def describe_absent(holder: str, paths: Sequence[str]) -> str:
     return f"{texts.safe(holder)} may have changed {files} further, since that machine is not connected"
 
 
-def _is_at_hand(change: UnmergedChange, of_file: Sequence[UnmergedChange]) -> bool:
-    """Return false for a change that is set aside, or is only the pushed copy of a branch that has changed since."""
-    place = change.place
-    if place.where is Where.FETCHED:
-        return not any(
-            other.place.branch == place.branch and other.place.where is not Where.FETCHED for other in of_file
-        )
-    return place.where is not Where.ASIDE and not place.is_unseen
+def _without_announced(live: ChangesByPath) -> ChangesByPath:
+    """Leave out the edits that agents have not made yet."""
+    made: ChangesByPath = {}
+    for path, changes in live.items():
+        if of_path := [change for change in changes if change.place.where is not Where.ANNOUNCED]:
+            made[path] = of_path
+    return made
 
 
-def _held(made: ChangesByPath, changed: Iterable[FileAtRisk], known: ProjectClaims) -> Iterator[Alert]:
-    colleagues = ClaimsByPath(claim for claim in known.claims if machine_of(claim.holder) and not claim.revoked)
-    proved = {claim.key: set(known.proved_of(claim)) for claim in known.claims}
-    for file in (*(FileAtRisk.of(changes[0]) for changes in made.values()), *changed):
-        versions = {*change.versions for change in made.get(file.path, ())}
+def _first_per_subject(alerts: Iterable[Alert]) -> list[Alert]:
+    """Keep one alert for each file and cause. Each cause yields its most useful alert first."""
+    first: dict[object, Alert] = {}
+    for alert in alerts:
+        first.setdefault(alert.subject, alert)
+    return list(first.values())
+
+
+def _foremost(of_file: Sequence[UnmergedChange]) -> UnmergedChange:
+    """Return the change that stands for its file in an alert. A file's changes are in the order of `Where`."""
+    return of_file[0]
+
+
+def _is_in_checkout(place: ClonePlace) -> bool:
+    """Return false for a stash, and for a branch that is not checked out."""
+    return bool(place.git_dir)
+
+
+# ---- a colleague holds the file ----
+
+
+def _held(made: ChangesByPath, users_files: Iterable[FileAtRisk], known: ProjectClaims) -> Iterator[Alert]:
+    colleagues = ClaimsByPath(known.of_colleagues)
+    merged_by_task = {claim.key: set(known.proved_of(claim)) for claim in known.claims}
+    lockable_files = [FileAtRisk.of(_foremost(changes)) for changes in made.values()]
+    for file in [*lockable_files, *users_files]:
+        changes = made.get(file.path, [])
         for claim in colleagues.on(file.path):
-            line = claim.line_of(file.path)
-            goes_on_from_ours = line is not None and bool(versions) and versions <= set(line.builds_on)
-            if file.path in proved[claim.key] or goes_on_from_ours:
-                continue
-            problem = f"claimed by {texts.safe(claim.holder)}"
-            if changes := made.get(file.path):
-                advice = "Your commit will be refused, so ask the holder"
-                yield _with_way_out(changes[0], AlertCause.HELD, problem, advice)
-            else:
-                send = f"synapse-git send --to {texts.shell(claim.holder)} TEXT"
-                advice = f"Your commit will be refused, so ask first: {send}"
-                yield file.alert(AlertCause.HELD, problem, advice)
+            is_about_to_be_freed = file.path in merged_by_task[claim.key]
+            if not is_about_to_be_freed and not _holder_builds_on(changes, claim, file.path):
+                yield _held_alert(file, changes, claim.holder)
+
+
+def _holder_builds_on(changes: Iterable[UnmergedChange], claim: Claim, path: ClaimPath) -> bool:
+    """Return true if the holder's version of a file builds on all of our ``changes``, so that none can be lost."""
+    our_versions = {*change.versions for change in changes}
+    reported = claim.line_of(path)
+    if reported is None or not our_versions:
+        return False
+    return our_versions.issubset(reported.builds_on)
+
+
+def _held_alert(file: FileAtRisk, changes: Sequence[UnmergedChange], holder: str) -> Alert:
+    """Word the alert. ``changes`` is empty for a file that calls for no lockable claim."""
+    problem = f"claimed by {texts.safe(holder)}"
+    if changes:
+        advice = "Your commit will be refused, so ask the holder"
+        return _with_way_out(_foremost(changes), AlertCause.HELD, problem, advice)
+    send = f"synapse-git send --to {texts.shell(holder)} TEXT"
+    return file.alert(AlertCause.HELD, problem, f"Your commit will be refused, so ask first: {send}")
+
+
+# ---- the claim was lost ----
 
 
 def _lost(changed: Sequence[FileAtRisk], known: ProjectClaims) -> Iterator[Alert]:
-    own = ClaimsByPath(known.own)
-    for end in filter(lambda end: end.is_alarming, reversed(known.ends)):
-        lost, notice = ClaimsByPath([end.claim]), texts.without_lockable_tasks(end.notice)
+    """Yield an alert for each file whose claim was lost, and that is not claimed again. The latest loss comes first."""
+    present_claims = ClaimsByPath(known.own)
+    for end in reversed(known.ends):
+        if not end.is_alarming:
+            continue
+        lost_claim = ClaimsByPath([end.claim])
+        notice = texts.without_lockable_tasks(end.notice)
         for file in changed:
-            is_claimed = any(claim.worktree in ("", file.worktree) for claim in own.on(file.path))
-            if any(lost.on(file.path)) and end.claim.worktree in ("", file.worktree) and not is_claimed:
+            if _covers(lost_claim, file) and not _covers(present_claims, file):
                 yield file.alert(AlertCause.LOST, "no longer claimed", texts.safe(notice, most=None))
 
 
-def _outdated(change: UnmergedChange) -> Alert:
-    base = change.place.base
-    problem = f"{base.shown} has a newer version"
-    # Without the option, a merge opens an editor for its message.
-    pull = f"{base.command} --no-edit"
-    return _with_way_out(change, AlertCause.OUTDATED, problem, "Git cannot merge the two", pull)
+def _covers(claims: ClaimsByPath, file: FileAtRisk) -> bool:
+    """Return true if a claim on ``file`` applies in its checkout. A claim without a worktree applies in all."""
+    return any(claim.worktree in ("", file.worktree) for claim in claims.on(file.path))
 
 
-def _with_way_out(change: UnmergedChange, cause: AlertCause, problem: str, advice: str, pull: str = "") -> Alert:
-    """Return an alert that also says how to set the change aside. The command ``pull`` then gets the other version."""
-    file, place = FileAtRisk.of(change), change.place
-    if place.where is Where.FETCHED:
-        pushed = f"Your change is on the pushed branch {repo_paths.show(place.branch)}"
-        return file.alert(cause, problem, f"{advice}. {pushed}. Push that branch without the change, or delete it")
-    if place.where is Where.ASIDE and not place.git_dir:
-        return file.alert(
-            cause, problem, f"{advice}. Your change is in a stash: git -C {texts.shell(place.root)} stash list"
-        )
-    command = SetAsideCommand(branch="" if place.git_dir else place.branch, then=pull)
-    if pull:
-        return file.alert(cause, problem, f"{advice}. To get that version, and keep yours beside it", command)
-    return file.alert(cause, problem, f"{advice}. To move your version to a file beside it", command)
+# ---- the limit on claims is reached ----
 
 
 def _unprotected(made: ChangesByPath, over_limit: Collection[ClaimPath]) -> Iterator[Alert]:
-    files = [FileAtRisk.of(changes[0]) for path, changes in made.items() if path in over_limit]
+    files = [FileAtRisk.of(_foremost(changes)) for path, changes in made.items() if path in over_limit]
     for root in {file.root for file in files}:
         of_root = [file for file in files if file.root == root]
         folder = posixpath.commonpath([posixpath.dirname(file.file) for file in of_root])
@@ -182,3 +203,57 @@ def _unprotected(made: ChangesByPath, over_limit: Collection[ClaimPath]) -> Iter
         advice = f"Claim the folder: synapse-git claim {target} --shared --until-merged -C {texts.shell(root)}"
         for file in of_root:
             yield file.alert(AlertCause.LIMIT, "you have reached the limit on claims, so nothing protects it", advice)
+
+
+# ---- there is another version ----
+
+
+def _outdated(of_file: Iterable[UnmergedChange], owners: OwnersVersions) -> Iterator[Alert]:
+    for change in of_file:
+        if change.is_outdated or owners.outdates(change):
+            base = change.place.base
+            problem = f"{base.shown} has a newer version"
+            # Without the option, a merge opens an editor for its message.
+            pull = f"{base.command} --no-edit"
+            yield _with_way_out(change, AlertCause.OUTDATED, problem, "Git cannot merge the two", pull)
+
+
+def _rivals(of_file: Sequence[UnmergedChange]) -> Iterator[Alert]:
+    """Yield an alert for each change of a file that has a rival. The newest change comes first."""
+    if len(of_file) < 2:
+        return
+    for change in sorted(of_file, key=lambda change: change.made_at, reverse=True):
+        if _is_in_progress(change, of_file) and (other := rival(change, of_file)):
+            problem = f"this lacks your unmerged work {describe(other.place)}"
+            yield _with_way_out(change, AlertCause.RIVAL, problem, "Git cannot merge the two, so go on there")
+
+
+def _is_in_progress(change: UnmergedChange, of_file: Sequence[UnmergedChange]) -> bool:
+    """Return false for a change that is set aside, cannot be read, or is only the pushed copy of a local branch."""
+    place = change.place
+    if place.where is Where.FETCHED:
+        local_branches = {other.place.branch for other in of_file if other.place.where is not Where.FETCHED}
+        return place.branch not in local_branches
+    return place.where is not Where.ASIDE and not place.is_unseen
+
+
+# ---- how to set a change aside ----
+
+
+def _with_way_out(change: UnmergedChange, cause: AlertCause, problem: str, advice: str, pull: str = "") -> Alert:
+    """Return an alert that also says how to set the change aside. The command ``pull`` then gets the other version."""
+    file = FileAtRisk.of(change)
+    place = change.place
+    if place.where is Where.FETCHED:
+        pushed = f"Your change is on the pushed branch {repo_paths.show(place.branch)}"
+        return file.alert(cause, problem, f"{advice}. {pushed}. Push that branch without the change, or delete it")
+    is_stash = place.where is Where.ASIDE and not _is_in_checkout(place)
+    if is_stash:
+        list_stashes = f"git -C {texts.shell(place.root)} stash list"
+        return file.alert(cause, problem, f"{advice}. Your change is in a stash: {list_stashes}")
+    # The command needs the name only of a branch that is not checked out.
+    branch = "" if _is_in_checkout(place) else place.branch
+    command = SetAsideCommand(branch=branch, then=pull)
+    if pull:
+        return file.alert(cause, problem, f"{advice}. To get that version, and keep yours beside it", command)
+    return file.alert(cause, problem, f"{advice}. To move your version to a file beside it", command)
