@@ -1,8 +1,10 @@
 """Work out why claims of this machine have ended, and which versions must therefore claim nothing again.
 
 Ana releases a picture that she has changed, or a colleague forces it away. Her change still exists, so the next pass
-would claim it again. The ledger therefore keeps a `ClaimEnd` with the versions that the claim protected. If no cause is
-known, as when the team's owner has lost its journal, the file is claimed again.
+would claim it again. The ledger therefore keeps a `ClaimEnd` with the versions that the claim protected, which are then
+"silenced". If no cause is known, as when the team's owner has lost its journal, the file is claimed again.
+
+`of_part` and `between` create ends, `explained` finds their causes, and `still_relevant` prunes them.
 
 This module does no I/O. Times are in Unix seconds.
 """
@@ -11,6 +13,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from msgspec.structs import replace
 
+from synapse_git.base.repo_paths import ROOT
 from synapse_hub.core import notices
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.events import MessageSent
@@ -26,6 +29,10 @@ _LATE_S = 60.0
 # A claim that somebody has typed passes its files on to a lockable claim, unless it ends in one of these ways.
 _ENDS_ANY_CLAIM = (EndCause.FORCED, EndCause.MERGED)
 _ENDS_LOCKABLE_CLAIM = (*_ENDS_ANY_CLAIM, EndCause.RELEASED, EndCause.EXPIRED)
+# `between` can only guess these causes, so a message may correct them.
+_GUESSED_CAUSES = (EndCause.UNKNOWN, EndCause.EXPIRED)
+# If several messages are about one claim, the first of these causes counts.
+_CAUSES_BY_PRIORITY = (EndCause.FORCED, EndCause.EXPIRED, EndCause.MERGED, EndCause.FORGOTTEN)
 
 
 def of_part(part: Claim, cause: EndCause, protected: VersionsByPath, now: float) -> ClaimEnd:
@@ -38,37 +45,46 @@ def between(before: Iterable[Claim], after: Iterable[Claim], protected: Versions
     kept = {claim.key: paths_of(claim) for claim in after}
     ends = []
     for claim in before:
-        if part := narrowed(claim, paths_of(claim) - kept.get(claim.key, set())):
+        lost_paths = paths_of(claim) - kept.get(claim.key, set())
+        if part := narrowed(claim, lost_paths):
             has_run_out = claim.is_lockable and claim.lease_expires_at < now + _LATE_S
-            ends.append(of_part(part, EndCause.EXPIRED if has_run_out else EndCause.UNKNOWN, protected, now))
+            cause = EndCause.EXPIRED if has_run_out else EndCause.UNKNOWN
+            ends.append(of_part(part, cause, protected, now))
     return ends
 
 
 def explained(ends: Sequence[ClaimEnd], messages: Sequence[MessageSent]) -> list[ClaimEnd]:
     """Fill in the causes from the hub's messages to the holders. A message is about its task's latest end."""
     latest = {end.claim.key: end for end in ends}
-    return [_explained(end, messages) if end is latest[end.claim.key] else end for end in ends]
+    return [_with_cause(end, messages) if end is latest[end.claim.key] else end for end in ends]
 
 
-def _explained(end: ClaimEnd, messages: Iterable[MessageSent]) -> ClaimEnd:
-    if end.notice or end.cause not in (EndCause.UNKNOWN, EndCause.EXPIRED):
+def _with_cause(end: ClaimEnd, messages: Iterable[MessageSent]) -> ClaimEnd:
+    if end.notice or end.cause not in _GUESSED_CAUSES:
         return end
-    by_cause = {notices.cause_of_end(one, end.claim): one for one in messages if one.to == end.claim.holder}
-    for cause in (EndCause.FORCED, EndCause.EXPIRED, EndCause.MERGED, EndCause.FORGOTTEN):
+    to_holder = [message for message in messages if message.to == end.claim.holder]
+    by_cause = {notices.cause_of_end(message, end.claim): message for message in to_holder}
+    for cause in _CAUSES_BY_PRIORITY:
         if cause in by_cause:
-            return replace(end, cause=cause, notice="" if cause is EndCause.MERGED else by_cause[cause].body)
+            # A notice raises an alert, and a merge is no loss.
+            notice = "" if cause is EndCause.MERGED else by_cause[cause].body
+            return replace(end, cause=cause, notice=notice)
     return end
 
 
 def silenced(ends: Iterable[ClaimEnd], held: Sequence[Claim] = ()) -> dict[ClaimPath, set[str]]:
-    """Return the versions that claim nothing again. An end does not count while ``held`` still has the same grant."""
+    """Return the versions that claim nothing again, by file.
+
+    A release is noted before it is sent. So an end does not count for a file that its claim still has in ``held``.
+    """
     found: dict[ClaimPath, set[str]] = {}
     for end in ends:
-        if end.cause not in (_ENDS_LOCKABLE_CLAIM if end.claim.is_lockable else _ENDS_ANY_CLAIM):
+        silencing_causes = _ENDS_LOCKABLE_CLAIM if end.claim.is_lockable else _ENDS_ANY_CLAIM
+        if end.cause not in silencing_causes or not end.versions:
             continue
-        same_grant = ClaimsByPath(claim for claim in held if claim.epoch == end.claim.epoch)
-        for path, versions in (end.versions or {}).items():
-            if not any(same_grant.on(path)):
+        still_held = ClaimsByPath(claim for claim in held if _is_same_grant(claim, end))
+        for path, versions in end.versions.items():
+            if not _covers(still_held, path):
                 found.setdefault(path, set()).update(versions)
     return found
 
@@ -78,57 +94,84 @@ def still_relevant(
 ) -> list[ClaimEnd]:
     """Cut ``ends`` down to what may still silence a version or raise an alert.
 
-    ``existing`` has the versions that this machine still has. ``changed`` has all files with a change, also those
-    without versions.
+    An end may split in two: the files that a newer lockable claim has, and those that no claim has.
+
+    Args:
+        own: this machine's present claims.
+        existing: the versions that this machine still has.
+        changed: all files with a change, also those without versions.
     """
     kept = []
     for end in ends:
-        if overruled := _under_newer_claim(end, own, existing):
-            kept.append(overruled)
+        if claimed_again := _part_claimed_again(end, own, existing):
+            kept.append(claimed_again)
         is_recent = now - end.at < _LATE_S
-        if rest := _not_claimed_again(end, own, existing, is_recent=is_recent):
-            under_rest = ClaimsByPath([rest.claim])
-            has_alert = bool(end.notice) and any(any(under_rest.on(path)) for path in changed)
-            awaits_message = is_recent and not end.notice
-            if has_alert or awaits_message or silenced([rest]):
-                kept.append(rest)
+        unclaimed = _unclaimed_part(end, own, existing, is_recent=is_recent)
+        if unclaimed and _is_worth_keeping(unclaimed, changed, is_recent=is_recent):
+            kept.append(unclaimed)
     return kept
 
 
-def _under_newer_claim(end: ClaimEnd, own: Sequence[Claim], existing: VersionsByPath) -> ClaimEnd | None:
+def _part_claimed_again(end: ClaimEnd, own: Sequence[Claim], existing: VersionsByPath) -> ClaimEnd | None:
     """Return the part of ``end`` whose files a newer version has claimed again. It raises no alert.
 
     If the newer version is undone, the ended ones must not keep the new claim alive.
     """
-    newer = ClaimsByPath(claim for claim in own if claim.is_lockable and claim.epoch != end.claim.epoch)
-    left = _still_existing(silenced([end]), existing)
-    left = {path: versions for path, versions in left.items() if any(newer.on(path))}
-    part = narrowed(end.claim, set(left)) if left else None
-    return replace(end, claim=part, versions=left, notice="") if part else None
+    newer_claims = ClaimsByPath(claim for claim in own if claim.is_lockable and not _is_same_grant(claim, end))
+    surviving = _still_existing(silenced([end]), existing)
+    claimed_again = {path: versions for path, versions in surviving.items() if _covers(newer_claims, path)}
+    part = narrowed(end.claim, set(claimed_again))
+    if not part:
+        return None
+    return replace(end, claim=part, versions=claimed_again, notice="")
 
 
-def _not_claimed_again(
+def _unclaimed_part(
     end: ClaimEnd, own: Sequence[Claim], existing: VersionsByPath, *, is_recent: bool
 ) -> ClaimEnd | None:
     """Return the part of ``end`` whose files none of the claims ``own`` has."""
-    # A release is noted before it is sent, so the same grant may still be there.
-    again = ClaimsByPath(claim for claim in own if not (is_recent and claim.epoch == end.claim.epoch))
-    paths = listed_paths(end.claim) or [ClaimPath("")]
-    part = narrowed(end.claim, {path for path in paths if not any(again.on(path))})
+    if is_recent:
+        # The release may still be on its way, so the ended claim itself does not count.
+        present_claims = ClaimsByPath(claim for claim in own if not _is_same_grant(claim, end))
+    else:
+        present_claims = ClaimsByPath(own)
+    # A claim without paths is on the whole tree.
+    paths = listed_paths(end.claim) or [ClaimPath(ROOT)]
+    part = narrowed(end.claim, {path for path in paths if not _covers(present_claims, path)})
     if not part:
         return None
+    # If the end has no record of its versions, it stands for all that its files have now.
     ended = _versions_under(part, existing) if end.versions is None else end.versions
-    left = {path: versions for path, versions in _still_existing(ended, existing).items() if not any(again.on(path))}
-    return replace(end, claim=part, versions=left)
+    surviving = _still_existing(ended, existing)
+    unclaimed = {path: versions for path, versions in surviving.items() if not _covers(present_claims, path)}
+    return replace(end, claim=part, versions=unclaimed)
+
+
+def _is_worth_keeping(end: ClaimEnd, changed: Collection[ClaimPath], *, is_recent: bool) -> bool:
+    ended_claim = ClaimsByPath([end.claim])
+    raises_alert = bool(end.notice) and any(_covers(ended_claim, path) for path in changed)
+    awaits_message = is_recent and not end.notice
+    silences_a_version = bool(silenced([end]))
+    return raises_alert or awaits_message or silences_a_version
+
+
+def _is_same_grant(claim: Claim, end: ClaimEnd) -> bool:
+    """Return true if ``claim`` is the one that has ended. Each grant has a new epoch."""
+    return claim.epoch == end.claim.epoch
+
+
+def _covers(claims: ClaimsByPath, path: ClaimPath) -> bool:
+    return any(claims.on(path))
 
 
 def _still_existing(
     ended: Mapping[ClaimPath, Collection[str]], existing: VersionsByPath
 ) -> dict[ClaimPath, frozenset[str]]:
+    """Return the ``ended`` versions that this machine still has, without the files that have none."""
     common = {path: existing[path].intersection(versions) for path, versions in ended.items() if path in existing}
     return {path: versions for path, versions in common.items() if versions}
 
 
 def _versions_under(claim: Claim, versions: VersionsByPath) -> dict[ClaimPath, frozenset[str]]:
     claims = ClaimsByPath([claim])
-    return {path: of_path for path, of_path in versions.items() if any(claims.on(path))}
+    return {path: of_path for path, of_path in versions.items() if _covers(claims, path)}
