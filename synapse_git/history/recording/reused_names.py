@@ -1,12 +1,14 @@
 """Record who has removed the lines of HEAD from a file whose name is used again after a rename.
 
-Say Ana removes `import re` from a.py. Ben runs `mv a.py b.py`, and later writes another a.py. Her removal has moved to
-b.py, but the new a.py lacks HEAD's `import re` too. If only Ana had removed it there, Ben's changes alone would have
-the line in both files. So both count as its removers, as after the move of a block (see `moved_owners`). If Ben moves
-b.py back, the removal is Ana's alone again.
+    1. Ana removes `import re` from a.py.
+    2. Ben runs `mv a.py b.py`. Her removal moves to b.py.
+    3. Ben writes a new a.py. Compared with HEAD, this file lacks `import re` too.
 
-A `Draft` is one changed file that is about to be stored. If the file was deleted until now, its ``returned`` has the
-removals from before the deletion.
+After step 3, Ana and Ben share the removal in a.py. Otherwise a patch of Ben's changes alone would keep the line in
+a.py and also add it to b.py, as if he had copied it. If Ben moves b.py back to a.py, the removal is Ana's alone again.
+
+Ben is the "mover", and b.py is the "renamed file". A `Draft` is a write of a.py that is about to be stored. It has the
+removals in two places: ``returned`` has those that come back with a deleted file, and ``owned.lines`` has all others.
 """
 
 from collections.abc import Iterable, Sequence
@@ -17,76 +19,126 @@ from msgspec.structs import replace
 from synapse_git.history.lines import line_owners, same_file
 from synapse_git.history.lines.line_matching import fingerprint, is_significant
 from synapse_git.history.lines.line_order import overlap
-from synapse_git.history.lines.line_owners import Undone
+from synapse_git.history.lines.line_owners import Line, Undone
 from synapse_git.history.lines.writers import Writer, Writers
 from synapse_git.history.recording.drafts import Draft, recorded_content
+from synapse_git.history.storage.file_owners import Run
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet, Store
 
 
 def follow(store: Store, worktree: int, drafts: Sequence[Draft]) -> None:
     """Correct the removers in each draft whose writer has earlier renamed the file at that path."""
-    recorded = cache(lambda: store.files(worktree, FileSet.NOT_IGNORED))
+    recorded_files = cache(lambda: store.files(worktree, FileSet.NOT_IGNORED))
     for draft in drafts:
-        if not (removals := _others_removals(draft)):
+        mover = draft.cause.writer
+        removals = _removals_to_trace(draft)
+        if not removals:
             continue
-        others = (state for path, state in recorded().items() if path != draft.path)
-        renamed = _with_removals(others, removals, draft.cause.writer)
+        other_files = (state for path, state in recorded_files().items() if path != draft.path)
+        renamed = _find_renamed_file(other_files, removals, mover)
         if renamed is None:
             continue
         renamed_texts = recorded_content(renamed, store.blobs).texts or ()
-        if same_file.likeness(renamed_texts, draft.new.texts or (), may_grow=False):
-            _unshare_removals(draft)
-        elif not draft.old.mode:
-            _share_removals(draft)
+        is_moved_back = same_file.likeness(renamed_texts, draft.new.texts or (), may_grow=False) > 0
+        # A missing file has the mode 0.
+        is_created_again = not draft.old.mode
+        if is_moved_back:
+            _unshare_removals(draft, mover)
+        elif is_created_again:
+            _share_removals(draft, mover)
 
 
-def _others_removals(draft: Draft) -> list[Undone]:
-    """Return other writers' removals of HEAD's lines that may have left the file in a rename by the draft's writer."""
-    state, writer = draft.reading.old, frozenset({draft.cause.writer})
-    if state is None or draft.owned.lines is None:
+# ---- find the renamed file ----
+
+
+def _removals_to_trace(draft: Draft) -> list[Undone]:
+    """Return the removals of HEAD's lines that a rename by the draft's writer may have taken to another file."""
+    last_recorded = draft.reading.old
+    if last_recorded is None or draft.owned.lines is None:
         return []
-    if state.ownership.removals:
-        # The file was deleted until now. The first hunk is the deletion itself.
-        deletion, *earlier = state.ownership.removals
-        return earlier if overlap(deletion.owners, writer) else []
-    if not any(len(run.removed_by) > 1 for run in state.ownership.runs or ()):
+    mover = draft.cause.writer
+    # Only the record of a deleted file has ``removals``.
+    if last_recorded.ownership.removals:
+        return _removals_before_deletion(last_recorded.ownership.removals, mover)
+    # This saves a search of all lines in the usual file, which has no shared removal.
+    runs = last_recorded.ownership.runs or ()
+    if not any(_is_shared(run.removed_by) for run in runs):
         return []
-    removed = line_owners.removed_hunks(draft.owned.lines)
-    return [hunk for hunk in removed if len(hunk.owners) > 1 and overlap(hunk.owners, writer)]
+    return _shared_removals(draft.owned.lines, mover)
 
 
-def _with_removals(states: Iterable[FileState], removals: Sequence[Undone], mover: Writer) -> FileState | None:
-    """Return the file to which ``mover`` has taken ``removals``, or None.
+def _removals_before_deletion(removals: Sequence[Undone], mover: Writer) -> list[Undone]:
+    """Return the removals that a deleted file had, if ``mover`` deleted it. That is its state after step 2."""
+    deletion, *before_deletion = removals
+    return before_deletion if _includes(deletion.owners, mover) else []
 
-    Under its new name, a removed line of HEAD is on record as added by the mover and removed by the other writer.
-    """
-    for state in states:
-        for run in state.ownership.runs or ():
-            if not (run.removed_by and any(map(mover.overlaps, run.added_by))):
-                continue
-            texts = {fingerprint(text) for text in run.texts if is_significant(text)}
-            if any(overlap(hunk.owners, run.removed_by) and not texts.isdisjoint(hunk.removed) for hunk in removals):
-                return state
+
+def _shared_removals(lines: Sequence[Line], mover: Writer) -> list[Undone]:
+    """Return the removals that ``mover`` shares with another writer. A file has those after step 3."""
+    removals = line_owners.removed_hunks(lines)
+    return [removal for removal in removals if _is_shared(removal.owners) and _includes(removal.owners, mover)]
+
+
+def _find_renamed_file(files: Iterable[FileState], removals: Sequence[Undone], mover: Writer) -> FileState | None:
+    """Return the file to which ``mover`` has taken one of ``removals``, or None."""
+    for file in files:
+        runs = file.ownership.runs or ()
+        if any(_is_moved_removal(run, removals, mover) for run in runs):
+            return file
     return None
 
 
-def _share_removals(draft: Draft) -> None:
-    """Add the draft's writer to the removers of the lines that were removed before the rename."""
-    mover = frozenset({draft.cause.writer})
+def _is_moved_removal(run: Run, removals: Sequence[Undone], mover: Writer) -> bool:
+    """Return true if a ``run`` of lines in another file is one of ``removals``.
+
+    In b.py, `import re` is on record as added by Ben and removed by Ana.
+    """
+    if not run.removed_by or not any(mover.overlaps(adder) for adder in run.added_by):
+        return False
+    fingerprints = {fingerprint(text) for text in run.texts if is_significant(text)}
+    by_same_remover = (removal for removal in removals if overlap(removal.owners, run.removed_by))
+    return any(fingerprints.intersection(removal.removed) for removal in by_same_remover)
+
+
+def _is_shared(removers: Writers) -> bool:
+    return len(removers) > 1
+
+
+def _includes(writers: Writers, mover: Writer) -> bool:
+    return any(writer.overlaps(mover) for writer in writers)
+
+
+# ---- correct the draft ----
+
+
+def _share_removals(draft: Draft, mover: Writer) -> None:
+    """Add ``mover`` to the earlier removals. The file was deleted until now, so they are all in ``returned``."""
     for index, hunk in enumerate(draft.returned):
-        if hunk.removed and not hunk.added and not overlap(hunk.owners, mover):
-            draft.returned[index] = replace(hunk, owners=hunk.owners | mover)
+        only_removes = hunk.removed and not hunk.added
+        if only_removes and not _includes(hunk.owners, mover):
+            draft.returned[index] = replace(hunk, owners=hunk.owners | {mover})
 
 
-def _unshare_removals(draft: Draft) -> None:
-    """Take the draft's writer out of each removal that it shares with another writer."""
+def _unshare_removals(draft: Draft, mover: Writer) -> None:
+    """Take ``mover`` out of each shared removal.
 
-    def without_mover(removers: Writers) -> Writers:
-        return frozenset(remover for remover in removers if not remover.overlaps(draft.cause.writer)) or removers
+    They are in ``returned`` if the name was free before the move back, and in the lines if another file had it.
+    """
+    returned = []
+    for hunk in draft.returned:
+        if hunk.added:
+            returned.append(hunk)
+        else:
+            returned.append(replace(hunk, owners=_without_mover(hunk.owners, mover)))
+    draft.returned = returned
 
-    draft.returned = [
-        hunk if hunk.added else replace(hunk, owners=without_mover(hunk.owners)) for hunk in draft.returned
-    ]
-    lines = [line._replace(removed_by=without_mover(line.removed_by)) for line in draft.owned.lines or ()]
-    draft.owned = draft.owned._replace(lines=lines)
+    lines = draft.owned.lines or ()
+    corrected = [line._replace(removed_by=_without_mover(line.removed_by, mover)) for line in lines]
+    draft.owned = draft.owned._replace(lines=corrected)
+
+
+def _without_mover(removers: Writers, mover: Writer) -> Writers:
+    others = frozenset(remover for remover in removers if not remover.overlaps(mover))
+    # A removal by the mover alone stays his.
+    return others or removers
