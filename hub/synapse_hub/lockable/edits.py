@@ -1,39 +1,26 @@
-"""Read the uncommitted changes of one checkout, without storing anything in its repository. Start at `Edits.read`.
+"""Read the uncommitted changes of one checkout, without storing anything in its repository. Start at `Edits`.
 
+First `Edits.ask_git` finds out which files may have changed. Then `Edits.read` hashes and compares some of them.
 Paths are Git's. Methods may raise `CheckoutError` and `OSError`.
 """
 
-import os
-import stat
 import time
-from collections.abc import Collection, Iterable
+from collections.abc import Collection
 from functools import partial
 from itertools import batched
 from typing import NamedTuple
 
-from synapse_git.base import digests, files, os_paths
-from synapse_git.repo import (
-    blob_patches,
-    clean_filters,
-    git,
-    git_objects,
-    left_markers,
-    lfs,
-    lockable_files,
-    operations,
-    refs,
-    uncommitted,
-)
+from synapse_git.base import files, os_paths
+from synapse_git.repo import git, left_markers, lockable_files, operations, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.file_versions import FileVersion
-from synapse_hub.lockable import attributes
+from synapse_hub.lockable import attributes, hashing
 from synapse_hub.lockable.attributes import Lookup
+from synapse_hub.lockable.hashing import HashedFile
 
 _RAW = ("--raw", "-z", "--no-abbrev", "--no-renames", "--ignore-submodules=all")
 _LIST_UNTRACKED = ("ls-files", "-z", "--others", "--exclude-standard", "--")
 _MAX_NAMED_PATHS = 50
-_CHUNK_BYTES = 1 << 20
-# `git switch` writes the files, then the index, then HEAD, and holds no lock between the last two steps.
 _INDEX_TO_HEAD_S = 0.3
 
 
@@ -57,12 +44,38 @@ class UncommittedFile(NamedTuple):
     may_be_text: bool = True
 
 
-class _Hashed(NamedTuple):
-    """A file on the disk: as Git would stage it, and the id of its bytes without any filter."""
+class DiffSides(NamedTuple):
+    """A file before and after a change."""
 
-    stamp: files.Stamp
-    saved: UncommittedFile
-    raw_id: str
+    old: FileVersion
+    new: FileVersion
+
+
+class _FileStates(NamedTuple):
+    """One file in HEAD, in the index and on the disk. ``on_disk`` is None if Git knows that it is as in the index."""
+
+    in_head: FileVersion
+    in_index: FileVersion
+    on_disk: HashedFile | None
+
+    @property
+    def is_staged(self) -> bool:
+        return self.in_index.oid != self.in_head.oid
+
+    def disk_has(self, file: FileVersion) -> bool:
+        if not self.on_disk:
+            return file.oid == self.in_index.oid
+        # A file that was committed without its filter, such as Git LFS, is unchanged if it has the same bytes.
+        return file.oid in (self.on_disk.raw_id, self.on_disk.file.oid)
+
+    def unstaged(self) -> UncommittedFile | None:
+        """Return the file on the disk, if it differs from both the index and HEAD."""
+        on_disk = self.on_disk
+        if not on_disk or self.disk_has(self.in_index) or self.disk_has(self.in_head):
+            return None
+        return UncommittedFile(
+            on_disk.file, on_disk.at, is_stored=not on_disk.is_regular, may_be_text=on_disk.may_be_text
+        )
 
 
 class Edits:
@@ -70,13 +83,17 @@ class Edits:
 
     def __init__(self, here: Checkout) -> None:
         self.here = here
-        self.lockable: Lookup = attributes.cached(partial(lockable_files.among, here))
+        self._lockable: Lookup = attributes.cached(partial(lockable_files.among, here))
         self._git_stamp: object = None
-        # The files that differ from HEAD in the index: as HEAD has them, and as the index has them.
-        self._staged: dict[str, tuple[FileVersion, FileVersion]] = {}
+        # The files that differ from HEAD in the index.
+        self._staged: dict[str, DiffSides] = {}
         # The index's entries for the files whose `stat` data differs from it.
         self._touched: dict[str, FileVersion] = {}
-        self._hashed: dict[str, _Hashed] = {}
+        self._hashed: dict[str, HashedFile] = {}
+
+    def lockable(self, paths: Collection[str]) -> set[str]:
+        """Return the ``paths`` that the checkout's own attributes make lockable."""
+        return self._lockable(paths)
 
     def stamp(self) -> object:
         """Return a value that changes with HEAD, the index, and each file that `read` has found changed."""
@@ -88,7 +105,8 @@ class Edits:
 
         Raises: GitIsWriting.
         """
-        before, repository = self._stamp_of_git(), git.offline(self.here.root)
+        before = self._stamp_of_git()
+        repository = git.offline(self.here.root)
         has_git_changed = before != self._git_stamp
         # Until this call has succeeded, the next one must check all files.
         self._git_stamp = None
@@ -97,44 +115,67 @@ class Edits:
             raise GitIsWriting
         if has_git_changed:
             self._staged = staged(repository)
-        if has_git_changed or saved is None or any(path.endswith(".gitattributes") for path in saved):
-            self.lockable = attributes.cached(partial(lockable_files.among, self.here))
-        if has_git_changed or saved is None or len(saved) > _MAX_NAMED_PATHS:
-            self._touched = {path: entry for path, (entry, _) in _differences(repository, "diff-files", "--").items()}
-        elif unknown := set(saved) - self._touched.keys():
-            found = _differences(repository, "diff-files", "--", *uncommitted.specs(unknown))
-            self._touched |= {path: entry for path, (entry, _) in found.items()}
+        if has_git_changed or saved is None:
+            self._check_all(repository)
+        else:
+            self._check_saved(repository, saved)
         if self._stamp_of_git() != before:
             raise GitIsWriting
         self._git_stamp = before
 
-    def read(self, is_followed: Lookup, untracked: Collection[str], known: Collection[str]) -> list[UncommittedFile]:
-        """List the changed files that ``is_followed`` selects, among the tracked ones and ``untracked``.
+    def _check_all(self, repository: git.Access) -> None:
+        self._forget_attributes()
+        self._touched = _touched(repository)
 
-        ``known`` are the blobs of the changes that were found before. Raises: GitIsWriting.
+    def _check_saved(self, repository: git.Access, saved: Collection[str]) -> None:
+        if any(path.endswith(".gitattributes") for path in saved):
+            self._forget_attributes()
+        if len(saved) > _MAX_NAMED_PATHS:
+            self._touched = _touched(repository)
+        elif unknown := set(saved) - self._touched.keys():
+            self._touched |= _touched(repository, *uncommitted.specs(unknown))
+
+    def _forget_attributes(self) -> None:
+        self._lockable = attributes.cached(partial(lockable_files.among, self.here))
+
+    def read(self, select: Lookup, untracked: Collection[str], known_blobs: Collection[str]) -> list[UncommittedFile]:
+        """List the changed files that ``select`` returns, among the tracked ones and ``untracked``.
+
+        A file is listed twice if the disk and the index have different changes of it. ``known_blobs`` are those of the
+        changes that were found before. Call `ask_git` first. Raises: GitIsWriting.
         """
-        followed = is_followed({*self._staged, *self._touched, *untracked})
-        new_files = followed.intersection(untracked) - self._staged.keys() - self._touched.keys()
-        on_disk = followed.intersection(self._touched) | self._untracked_among(new_files)
-        self._hash(on_disk)
+        selected = select({*self._staged, *self._touched, *untracked})
+        new_files = selected.intersection(untracked) - self._staged.keys() - self._touched.keys()
+        to_hash = selected.intersection(self._touched) | self._untracked_among(new_files)
+        self._hashed = hashing.rehash(self.here, to_hash, earlier=self._hashed)
         found = []
-        for path in followed:
-            in_index = self._touched.get(path, FileVersion(path))
-            in_head, in_index = self._staged.get(path, (in_index, in_index))
-            hashed = self._hashed.get(path)
-            # A file that was committed without its filter, such as Git LFS, is unchanged if it has the same bytes.
-            ids_on_disk = (hashed.raw_id, hashed.saved.file.oid) if hashed else (in_index.oid,)
-            if hashed and in_index.oid not in ids_on_disk and in_head.oid not in ids_on_disk:
-                found.append(hashed.saved)
-            if in_index.oid != in_head.oid:
-                if in_index.oid not in known:
+        for path in selected:
+            states = self._states_of(path)
+            if unstaged := states.unstaged():
+                found.append(unstaged)
+            if states.is_staged:
+                if states.in_index.oid not in known_blobs:
                     self._wait_for_head()
-                found.append(UncommittedFile(in_index, self._changed_at(path), in_index.oid in ids_on_disk))
+                at = hashing.changed_at(self.here.root, path)
+                found.append(UncommittedFile(states.in_index, at, is_on_disk=states.disk_has(states.in_index)))
         if self._stamp_of_git() != self._git_stamp:
             raise GitIsWriting
         return found
 
+    def _states_of(self, path: str) -> _FileStates:
+        on_disk = self._hashed.get(path)
+        if sides := self._staged.get(path):
+            return _FileStates(in_head=sides.old, in_index=sides.new, on_disk=on_disk)
+        # An untracked file is missing in both HEAD and the index.
+        entry = self._touched.get(path, FileVersion(path))
+        return _FileStates(in_head=entry, in_index=entry, on_disk=on_disk)
+
     def _wait_for_head(self) -> None:
+        """Give a running `git switch` the time to move HEAD, so that the stamp shows it.
+
+        It writes the files, then the index, then HEAD, and holds no lock between the last two steps. Meanwhile, the
+        other branch's files look like staged changes.
+        """
         age_s = time.time() - files.written_at(f"{self.here.git_dir}/index")
         if 0 <= age_s < _INDEX_TO_HEAD_S:
             time.sleep(_INDEX_TO_HEAD_S - age_s)
@@ -150,52 +191,8 @@ class Edits:
         listed = uncommitted.ask(self.here.root, [*_LIST_UNTRACKED, *uncommitted.specs(paths)])
         return paths.intersection(git.fields(listed))
 
-    def _hash(self, paths: Iterable[str]) -> None:
-        """Bring `_hashed` up to date for ``paths``, and drop all others."""
-        root, head = self.here.root, refs.head(self.here.git_dir)
-        stamps = {path: files.stamp(os_paths.full(root, path)) for path in paths}
-        kept = {path: hashed for path, hashed in self._hashed.items() if stamps.get(path) == hashed.stamp}
-        new = [path for path in stamps if path not in kept]
-        in_lfs = set(clean_filters.by_filter(root, new).get("lfs", ()))
-        hashed = {path: self._hash_bytes(path, stamps[path], head, is_in_lfs=path in in_lfs) for path in new}
-        to_filter = [path for path in new if path not in in_lfs and hashed[path].saved.file.mode.startswith("100")]
-        for path, blob in zip(to_filter, blob_patches.ids(root, to_filter), strict=True):
-            saved = hashed[path].saved
-            hashed[path] = hashed[path]._replace(saved=saved._replace(file=saved.file._replace(oid=blob)))
-        self._hashed = kept | hashed
 
-    def _hash_bytes(self, path: str, stamp: files.Stamp, head: str, *, is_in_lfs: bool) -> _Hashed:
-        """Hash a file without Git's filters. For Git LFS, compute the pointer, since its filter would copy the file."""
-        full = os_paths.full(self.here.root, path)
-        status, at = files.stat_or_none(full, follow_symlinks=False), self._changed_at(path)
-        if status and stat.S_ISLNK(status.st_mode):
-            blob = git_objects.object_id("blob", os.fsencode(os.readlink(full)), like=head)
-            return _Hashed(stamp, UncommittedFile(FileVersion(path, "120000", blob), at), blob)
-        if not status or not stat.S_ISREG(status.st_mode):
-            return _Hashed(stamp, UncommittedFile(FileVersion(path), at), "")
-
-        size = status.st_size
-        raw, content = digests.stream(git_objects.algorithm_of(head), b"blob %d\0" % size), digests.stream("sha256")
-        with files.open_file(full) as opened:
-            is_pointer = lfs.is_pointer(opened.peek(_CHUNK_BYTES))
-            while chunk := opened.read(_CHUNK_BYTES):
-                raw.update(chunk)
-                content.update(chunk if is_in_lfs else b"")
-        blob = raw.hexdigest()
-        if is_in_lfs and size and not is_pointer:
-            blob = git_objects.object_id("blob", lfs.pointer(content.hexdigest(), size), like=head)
-        file = FileVersion(path, "100755" if status.st_mode & stat.S_IXUSR else "100644", blob)
-        may_be_text = not is_in_lfs and size <= blob_patches.MAX_TEXT_BYTES
-        return _Hashed(stamp, UncommittedFile(file, at, is_stored=False, may_be_text=may_be_text), raw.hexdigest())
-
-    def _changed_at(self, path: str) -> float:
-        """Return when a file was saved. A copy may keep the modification time of its original, so use ``ctime``."""
-        full = os_paths.full(self.here.root, path)
-        status = files.stat_or_none(full, follow_symlinks=False)
-        return status.st_ctime if status else uncommitted.directory_changed_at(os.fsencode(full))
-
-
-def staged(repository: git.Access, since: str = "HEAD") -> dict[str, tuple[FileVersion, FileVersion]]:
+def staged(repository: git.Access, since: str = "HEAD") -> dict[str, DiffSides]:
     """Return each file in which the index differs from a commit: as the commit has it, and as the index has it."""
     return _differences(repository, "diff-index", "--cached", "--ita-invisible-in-index", since, "--")
 
@@ -209,13 +206,20 @@ def merged_by_git(here: Checkout, index: git.Access, paths: set[str]) -> set[str
     return paths.difference(left_markers.conflicts(here.root), staged(index, since=result) if result else ())
 
 
-def _differences(repository: git.Access, verb: str, *arguments: str) -> dict[str, tuple[FileVersion, FileVersion]]:
+def _touched(repository: git.Access, *pathspecs: str) -> dict[str, FileVersion]:
+    """Return the index's entries for the files whose `stat` data differs from it."""
+    return {path: sides.old for path, sides in _differences(repository, "diff-files", "--", *pathspecs).items()}
+
+
+def _differences(repository: git.Access, verb: str, *arguments: str) -> dict[str, DiffSides]:
     """Return the old and the new side of each file in a diff. A file with a conflict is left out."""
     found, conflicts = {}, set()
-    for facts, path in batched(git.fields(git.start(repository, verb, *_RAW, *arguments).result()), 2, strict=True):
+    output = git.start(repository, verb, *_RAW, *arguments).result()
+    for facts, path in batched(git.fields(output), 2, strict=True):
         old_mode, mode, old_id, new_id, letter = facts.removeprefix(":").split()
         old = FileVersion(path) if letter == "A" else FileVersion(path, old_mode, old_id)
-        found[path] = old, FileVersion(path) if letter == "D" else FileVersion(path, mode, new_id)
+        new = FileVersion(path) if letter == "D" else FileVersion(path, mode, new_id)
+        found[path] = DiffSides(old, new)
         if letter == "U":
             conflicts.add(path)
     return {path: sides for path, sides in found.items() if path not in conflicts}
