@@ -1,22 +1,18 @@
-"""Read a clone's branches, stashes and unmerged commits at one moment. Start at `CloneRefs`.
+"""Read a clone's branches and stashes at one moment, and find the base branch of each. Start at `CloneRefs`.
 
-Methods may raise `CheckoutError`.
+A "base" is a long-lived branch, such as main or a release branch, that changes are merged into. Methods may
+raise `CheckoutError`.
 """
 
 import os
 import time
-from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable
 from functools import cache, cached_property
 from typing import NamedTuple
 
 from synapse_git.base import texts
-from synapse_git.base.bounded import trim
-from synapse_git.claimed_work import file_changes
-from synapse_git.claimed_work.file_changes import Change, Span
 from synapse_git.client.base_versions import CheckoutBase
 from synapse_git.repo import (
-    ancestry,
     branch_refs,
     checkout,
     commit_lists,
@@ -32,32 +28,17 @@ from synapse_git.repo.bases import Bases
 from synapse_git.repo.branch_refs import FETCHED, LOCAL
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.commit_lists import Commit
-from synapse_git.repo.mainlines import Mainlines
+from synapse_git.repo.mainlines import Mainline, Mainlines
 from synapse_git.repo.remotes import RemoteBranch
 from synapse_hub.lockable.changes import BaseBranch
 from synapse_hub.lockable.ledger import KEPT_S
+from synapse_hub.lockable.unmerged_commits import BasedCommit, Diffs, UnmergedCommits
 
-_DAY_S = 86_400
-_MAX_CACHED_DIFFS = 20_000
+NO_REF = ""
+"""Stands for the ref of a commit that is not read as the tip of a branch."""
 
-
-class Diffs:
-    """The files in which two commits differ. The answers stay true, so they outlive a `CloneRefs`."""
-
-    def __init__(self, common_dir: str) -> None:
-        self._repository = git.offline(common_dir)
-        self._known: dict[Span, dict[str, Change]] = {}
-
-    def load(self, spans: Iterable[Span]) -> None:
-        """Answer many questions with one Git process."""
-        unknown = {(old, new) for old, new in spans if old != new and (old, new) not in self._known}
-        trim(self._known, _MAX_CACHED_DIFFS)
-        self._known |= file_changes.in_spans(self._repository, unknown)
-
-    def between(self, old: str, new: str) -> dict[str, Change]:
-        if old != new and (old, new) not in self._known:
-            self.load([(old, new)])
-        return self._known.get((old, new), {})
+# A commit's date may come from a clock that is behind ours.
+_CLOCK_SLACK_S = 86_400
 
 
 class RefTip(NamedTuple):
@@ -79,74 +60,11 @@ class Stashed(NamedTuple):
     trees: tuple[str, ...]
     untracked: tuple[str, ...]
 
-
-class UnmergedCommits:
-    """The commits of ``tips`` that the commit ``base`` lacks."""
-
-    def __init__(self, common_dir: str, diffs: Diffs, base: str, tips: Collection[str]) -> None:
-        self._common_dir = common_dir
-        self._diffs = diffs
-        self._base = base
-        self._commits = {one.id: one for one in commit_lists.describe(common_dir, *tips, f"^{base}", missing="skip")}
-        self._forks: dict[str, str] = {}
-        self.history_by_path = cache(self._history_by_path)
-
-    def fork(self, commit: str) -> str:
-        """Return the merge base of a commit with the base, or '' if they share no commit."""
-        line = []
-        while commit in self._commits and commit not in self._forks:
-            line.append(commit)
-            parents = self._commits[commit].parents
-            if len(parents) == 1:
-                commit = parents[0]
-            else:
-                self._forks[commit] = ancestry.merge_base(self._common_dir, commit, self._base)
-        fork = self._forks.get(commit, commit)
-        self._forks |= dict.fromkeys(line, fork)
-        return fork
-
-    def _history_by_path(self, tips: tuple[str, ...]) -> dict[str, list[Commit]]:
-        """Return the unmerged commits that ``tips`` contain, by the files that they change."""
-        found, waiting = dict[str, Commit](), [*tips]
-        while waiting:
-            commit = self._commits.get(waiting.pop())
-            if commit and commit.id not in found:
-                found[commit.id] = commit
-                waiting += commit.parents
-        return self._by_changed_path(found.values())
-
-    def _by_changed_path(self, commits: Iterable[Commit]) -> dict[str, list[Commit]]:
-        spans = {commit: self.span(commit.id) for commit in commits if self.fork(commit.id)}
-        self._diffs.load(spans.values())
-        grouped = defaultdict[str, list[Commit]](list)
-        for commit, span in spans.items():
-            for path in self._diffs.between(*span):
-                grouped[path].append(commit)
-        return dict(grouped)
-
-    def span(self, commit: str) -> Span:
-        """Return the span with the changes of a commit. A merge may have changed any file of its branch."""
-        parents = self._commits[commit].parents if commit in self._commits else ()
-        return parents[0] if len(parents) == 1 else self.fork(commit), commit
-
-    @cached_property
-    def recent_by_path(self) -> dict[str, list[Commit]]:
-        """The commits of the last month, by the files that they change."""
-        since = time.time() - KEPT_S
-        return self._by_changed_path(commit for commit in self._commits.values() if commit.committed_at > since)
-
-
-class BasedCommit(NamedTuple):
-    """A ``commit``, and its merge base ``fork`` with the long-lived branch ``base``.
-
-    ``bases`` names all branches that it may be meant for. ``commits`` has what ``base`` lacks.
-    """
-
-    commit: str
-    fork: str
-    base: BaseBranch
-    bases: tuple[str, ...]
-    commits: UnmergedCommits
+    @classmethod
+    def of(cls, entry: Commit) -> Stashed:
+        # An entry's parents are HEAD, the index and, after `git stash -u`, the untracked files.
+        head, index, untracked = entry.parents[0], entry.parents[1:2], entry.parents[2:]
+        return cls(head, entry.committed_at, trees=(entry.id, *index), untracked=untracked)
 
 
 class CloneBases:
@@ -164,25 +82,32 @@ class CloneBases:
         main = self.mainlines.main
         if main is None:
             raise git.GitFailed(f"{self._here.root} has no main branch")
-        line = self.mainlines.by_name.get(name, main)
-        if self._teams_remotes:
-            on_remote = RemoteBranch(self._teams_remotes[0], line.name)
-            ref = prefetches.tip(self.mainlines, on_remote)
+        mainline = self.mainlines.by_name.get(name, main)
+        if not self._teams_remotes:
+            return self._base_without_team(mainline)
+        on_remote = RemoteBranch(self._teams_remotes[0], mainline.name)
+        fetched = prefetches.tip(self.mainlines, on_remote)
+        if not fetched and not mainline.is_main:
             # The team has not seen a long-lived branch that is only here. Its changes still have to reach main.
-            if not ref and not line.is_main:
-                return self.base(main.name)
-            found = CheckoutBase(ref or line.published, on_remote)
-        else:
-            ref = self.mainlines.target(line, by_pr=remotes.uses_pull_requests(self._here.settings))
-            found = CheckoutBase(prefetches.newest(self.mainlines, ref), self.mainlines.remote_branch(ref.name))
-        return BaseBranch(line.name, found.ref.commit, texts.safe(found.ref.short), found.command)
+            return self.base(main.name)
+        return _base_branch(mainline, CheckoutBase(fetched or mainline.published, on_remote))
+
+    def _base_without_team(self, mainline: Mainline) -> BaseBranch:
+        """Return the branch that the user merges into. With pull requests, that is the remote's."""
+        target = self.mainlines.target(mainline, by_pr=remotes.uses_pull_requests(self._here.settings))
+        newest = prefetches.newest(self.mainlines, target)
+        return _base_branch(mainline, CheckoutBase(newest, self.mainlines.remote_branch(target.name)))
+
+
+def _base_branch(mainline: Mainline, base: CheckoutBase) -> BaseBranch:
+    return BaseBranch(mainline.name, base.ref.commit, shown=texts.safe(base.ref.short), command=base.command)
 
 
 class CloneRefs(CloneBases):
-    """The refs of the clone of ``here``. A branch that is older than the Unix time ``oldest`` is left out.
+    """The refs of the clone of ``here``. ``oldest`` is the Unix time of the oldest version that the caller looks for.
 
     Attributes:
-        tips: the checkouts' HEADs and the branches. An old branch cannot have a version that was made later.
+        tips: the checkouts' HEADs, and the branches that are recent enough to have such a version.
         heads: each checkout's HEAD, by the real path of its git dir.
         log: the commits of the local reflogs in the last month.
         created: the ids of those that were created here.
@@ -191,23 +116,21 @@ class CloneRefs(CloneBases):
     def __init__(self, here: Checkout, diffs: Diffs, oldest: float) -> None:
         super().__init__(here)
         self._diffs = diffs
-        common_dir, month_ago = self.mainlines.common_dir, int(time.time()) - KEPT_S
+        common_dir = self.mainlines.common_dir
+        month_ago = int(time.time()) - KEPT_S
         self._bases = Bases(self.mainlines)
         self._unmerged = cache(self._find_unmerged)
 
         git_dirs = checkout.all_git_dirs(common_dir)
         self.heads = {git_dir: self._head(git_dir) for git_dir in git_dirs}
-        since = min(oldest - _DAY_S, month_ago)
-        branches = [ref for ref in self.mainlines.refs.values() if ref.committed_at > since and not ref.leads_to]
-        by_ref = {ref.name: RefTip(ref.name, ref.commit) for ref in branches}
-        by_ref |= {tip.ref: tip for tip in self.heads.values() if tip.commit}
-        self.tips = [*by_ref.values()]
-        self.stashes = [*self._stashes(git_dirs)]
+        # The last month's branches always count, since the caller may yet find versions in that month's commits.
+        self.tips = self._tips(since=min(oldest - _CLOCK_SLACK_S, month_ago))
+        self.stashes = self._stashes(git_dirs)
         self.log = reflogs.local(common_dir, [reflogs.head_ref(common_dir, one) for one in git_dirs], month_ago)
         self.created = {commit.id for commit in self.log.created}
 
     def start(self, ref: str, commit: str) -> BasedCommit | None:
-        """Find the base of a commit. Return None if the two share no commit. ``ref`` may be ''."""
+        """Find the base of a commit. Return None if the two share no commit. ``ref`` may be `NO_REF`."""
         names = tuple(line.name for line in self._bases.of(ref, commit).lines)
         base = self.base(names[0])
         commits = self._unmerged(base)
@@ -231,15 +154,32 @@ class CloneRefs(CloneBases):
         commit = refs.head(git_dir)
         return RefTip(ref, commit if commit.strip("0") else "", git_dir)
 
-    def _stashes(self, git_dirs: Iterable[str]) -> Iterator[Stashed]:
+    def _tips(self, since: float) -> list[RefTip]:
+        """List the branches with a commit after the Unix time ``since``, and all HEADs."""
+        by_ref = {}
+        for ref in self.mainlines.refs.values():
+            is_symbolic = bool(ref.leads_to)
+            if ref.committed_at > since and not is_symbolic:
+                by_ref[ref.name] = RefTip(ref.name, ref.commit)
+        # A HEAD replaces the entry of its branch, since it also names the checkout.
+        by_ref |= {head.ref: head for head in self.heads.values() if head.commit}
+        return list(by_ref.values())
+
+    def _stashes(self, git_dirs: Iterable[str]) -> list[Stashed]:
+        common_dir = self._here.common_dir
+        entries = list(refs.stash(common_dir))
         # What `--autostash` has put aside is not in the stash's list.
-        entries = [*refs.stash(self._here.common_dir), *[*operations.autostashes(one) for one in git_dirs]]
-        for entry in commit_lists.describe(self._here.common_dir, *entries, ancestors=False) if entries else ():
-            head, *index_and_untracked = entry.parents
-            yield Stashed(head, entry.committed_at, (entry.id, *index_and_untracked[:1]), entry.parents[2:])
+        for git_dir in git_dirs:
+            entries += operations.autostashes(git_dir)
+        if not entries:
+            return []
+        return [Stashed.of(entry) for entry in commit_lists.describe(common_dir, *entries, ancestors=False)]
 
     def _find_unmerged(self, base: BaseBranch) -> UnmergedCommits:
-        commits = self.log.commits | {tip.commit for tip in self.tips} | {stash.head for stash in self.stashes}
-        commits.update(*map(operations.merged_heads, self.heads))
-        commits.update(*(commit.follows for commit in self.log.created))
+        """Read what ``base`` lacks of all commits that a change may be in, or rest on."""
+        tips = {tip.commit for tip in self.tips}
+        stashed_on = {stash.head for stash in self.stashes}
+        being_merged = {*operations.merged_heads(git_dir) for git_dir in self.heads}
+        parents_and_amended = {*commit.follows for commit in self.log.created}
+        commits = self.log.commits | tips | stashed_on | being_merged | parents_and_amended
         return UnmergedCommits(self._here.common_dir, self._diffs, base.commit, commits)
