@@ -24,7 +24,8 @@ from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.transport.hook_call import HookCall
 from synapse_hub.lockable.alerts import describe, describe_absent
-from synapse_hub.lockable.reconciler import Foreseen, Reconciler
+from synapse_hub.lockable.foresight import Foreseen
+from synapse_hub.lockable.reconciler import Reconciler
 
 
 @dataclass(eq=False)
