@@ -20,8 +20,10 @@ from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.lockable.changes import UnmergedChange
 from synapse_hub.lockable.clone_checkouts import unseen
 from synapse_hub.lockable.edits import GitIsWriting
+from synapse_hub.lockable.hints import Hints
 from synapse_hub.lockable.ledger import KEPT_S, CloneLedger, Ledger
-from synapse_hub.lockable.observing import Clone, Hints, Scope
+from synapse_hub.lockable.observing import Clone
+from synapse_hub.lockable.scope import Scope
 
 _MAX_ATTEMPTS = 3
 

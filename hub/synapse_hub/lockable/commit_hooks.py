@@ -24,9 +24,8 @@ def claim_staged(projects: ReconciledProjects, here: Checkout, index: git.Access
     lockable = projects.lockable(here, staged.keys())
     if not lockable:
         return []
-    in_index = {path: new for path, (_old, new) in staged.items()}
     worker = projects.get_or_add(here.namespace()).worker
-    worker.note_commit(os.path.realpath(here.git_dir), [in_index[path] for path in lockable])
+    worker.note_commit(os.path.realpath(here.git_dir), [staged[path].new for path in lockable])
     worker.wait_until_protected(WAIT_S)
     return lockable
 

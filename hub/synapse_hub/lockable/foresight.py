@@ -16,7 +16,7 @@ from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.core.claim import Claim, machine_of
-from synapse_hub.lockable import alerts, merge_questions, plan
+from synapse_hub.lockable import alerts, merge_questions, new_claims
 from synapse_hub.lockable.alerts import OwnersVersions
 from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath, ClonePlace, UnmergedChange
 from synapse_hub.lockable.merge_questions import FileOnBase
@@ -65,7 +65,7 @@ def foresee(projects: ReconciledProjects, here: Checkout, lockable: Collection[s
 
 def _absent_holder(change: UnmergedChange, claims_on_file: Sequence[Claim], away: Collection[str]) -> str:
     absent = [claim.holder for claim in claims_on_file if claim.holder in away]
-    if absent and plan.takes_over([change], claims_on_file):
+    if absent and new_claims.takes_over([change], claims_on_file):
         return min(absent)
     return ""
 
@@ -93,7 +93,7 @@ def takeable(projects: ReconciledProjects, here: Checkout, paths: Collection[Cla
     project.worker.wait_until_protected(WAIT_S)
     git_paths = [path.removeprefix(f"{here.prefix}/") for path in Spelling(here).all(candidates)]
     changes = planned_changes(projects, here, projects.lockable(here, git_paths))
-    return {change.path for change in changes if plan.takes_over([change], claims.on(change.path))}
+    return {change.path for change in changes if new_claims.takes_over([change], claims.on(change.path))}
 
 
 def _has_colleagues_versions(claims: ClaimsByPath, path: ClaimPath) -> bool:

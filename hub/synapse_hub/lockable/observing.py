@@ -33,8 +33,6 @@ from synapse_hub.lockable.making import MadeVersions, ReceivedFile
 from synapse_hub.lockable.scope import ObservedFiles, Scope
 from synapse_hub.lockable.unmerged_commits import Diffs
 
-__all__ = ["Clone", "Hints", "Scope"]
-
 
 class _CloneStamp(NamedTuple):
     """While this stays the same, so do the changes on a clone's branches and in its stashes."""

@@ -19,7 +19,7 @@ from synapse_hub.core.commands import TakeClaim, TakeOver
 from synapse_hub.core.events import MessageSent, made_from
 from synapse_hub.core.merged_versions import MergedVersion
 from synapse_hub.event_loop import EventLoop
-from synapse_hub.lockable.plan import DropFiles, FreeFiles, ReportFiles, TakeFiles
+from synapse_hub.lockable.claim_steps import DropFiles, FreeFiles, ReportFiles, TakeFiles
 from synapse_hub.service.callers import of_user
 from synapse_hub.service.services import Services
 from synapse_hub.service.team import claim_work, owner_sync

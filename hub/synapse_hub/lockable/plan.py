@@ -17,22 +17,8 @@ from synapse_git.claimed_work.report import WorkReport
 from synapse_hub.core.claim import Claim
 from synapse_hub.lockable import ends, new_claims, reports
 from synapse_hub.lockable.changes import ChangesByPath, ClaimPath, ClaimsByPath, UnmergedChange, by_path, listed_paths
-from synapse_hub.lockable.claim_steps import ClaimStep, ClaimSteps, DropFiles, FreeFiles, ReportFiles, TakeFiles
+from synapse_hub.lockable.claim_steps import ClaimSteps, DropFiles, FreeFiles, ReportFiles, TakeFiles
 from synapse_hub.lockable.known_claims import ProjectClaims, is_colleagues
-from synapse_hub.lockable.new_claims import takes_over
-
-__all__ = [
-    "ClaimStep",
-    "ClaimSteps",
-    "DropFiles",
-    "FreeFiles",
-    "ProjectClaims",
-    "ReportFiles",
-    "TakeFiles",
-    "live_changes",
-    "plan",
-    "takes_over",
-]
 
 # A further change renews a claim only this often, since each renewal is written to the journal and sent to the team.
 _RENEW_EVERY_S = 3600.0

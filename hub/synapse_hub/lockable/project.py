@@ -16,11 +16,11 @@ from synapse_hub.lockable import alerts, merge_proofs, plan, sending
 from synapse_hub.lockable.alerts import FileAtRisk
 from synapse_hub.lockable.branches import CloneRefs
 from synapse_hub.lockable.changes import ClaimPath, UnmergedChange
+from synapse_hub.lockable.claim_steps import ClaimStep, ClaimSteps
+from synapse_hub.lockable.hints import Hints
 from synapse_hub.lockable.ledger import ClaimEnd
 from synapse_hub.lockable.merge_questions import MergeAnswers, MergeQuestion
-from synapse_hub.lockable.observing import Hints
 from synapse_hub.lockable.owner import OwnersWord
-from synapse_hub.lockable.plan import ClaimStep, ClaimSteps
 from synapse_hub.lockable.project_state import PlanFacts, ProjectState, has_reported_files
 from synapse_hub.lockable.sending import StepSender
 from synapse_hub.lockable.step_order import StepOrder

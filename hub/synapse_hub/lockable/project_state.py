@@ -22,10 +22,11 @@ from synapse_hub.event_loop import EventLoop
 from synapse_hub.lockable import ends, ledger, ledger_updates, plan
 from synapse_hub.lockable.changes import ChangesByPath, ClaimPath, UnmergedChange, claim_path
 from synapse_hub.lockable.clones import ProjectClones, ProjectWorktrees
+from synapse_hub.lockable.hints import Hints
+from synapse_hub.lockable.known_claims import ProjectClaims
 from synapse_hub.lockable.ledger_updates import VersionsOfFiles, versions_of
-from synapse_hub.lockable.observing import Hints, Scope
 from synapse_hub.lockable.owner import OwnersWord, ProjectOwner
-from synapse_hub.lockable.plan import ProjectClaims
+from synapse_hub.lockable.scope import Scope
 from synapse_hub.lockable.surroundings import Surroundings
 from synapse_hub.service.scratch_worktrees import is_scratch
 from synapse_hub.service.services import Services

@@ -46,8 +46,7 @@ def of(changes: ChangesByPath) -> WorkReport:
     to_merge = [*summary.to_merge for summary in summaries]
     with_further_work = [*summary.to_merge for summary in summaries if summary.has_further_work]
     # No merge proves anything about a file that has nothing to merge, so the claim as a whole must outlast it.
-    paths_to_merge = {change.path for change in to_merge}
-    some_file_has_nothing_to_merge = len(paths_to_merge) < len(changes)
+    some_file_has_nothing_to_merge = not all(summary.to_merge for summary in summaries)
 
     files_to_merge = _files(to_merge)
     report = WorkReport(

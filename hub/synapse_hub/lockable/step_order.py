@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from synapse_hub.core.claim import TaskKey
 from synapse_hub.lockable.changes import ClaimPath
-from synapse_hub.lockable.plan import ClaimStep, ClaimSteps, DropFiles, FreeFiles, ReportFiles, TakeFiles
+from synapse_hub.lockable.claim_steps import ClaimStep, ClaimSteps, DropFiles, FreeFiles, ReportFiles, TakeFiles
 
 # The refusal when the limit on claims is reached. The user gets an alert, and a retry would not help.
 _OVER_LIMIT = "QUOTA_EXCEEDED"

@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Sequence
 from synapse_git.base.errors import SynapseError
 from synapse_git.repo.file_versions import FileVersion
 from synapse_hub.lockable.changes import UnmergedChange
-from synapse_hub.lockable.observing import Hints
+from synapse_hub.lockable.hints import Hints
 from synapse_hub.threads import in_background
 
 THOROUGH_EVERY_S = 300.0

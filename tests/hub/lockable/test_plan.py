@@ -15,8 +15,9 @@ from synapse_hub.core.notices import EndCause
 from synapse_hub.core.refusals import Decided
 from synapse_hub.lockable import plan
 from synapse_hub.lockable.changes import BaseBranch, ClonePlace, UnmergedChange, Where
+from synapse_hub.lockable.claim_steps import DropFiles, FreeFiles, ReportFiles, TakeFiles
+from synapse_hub.lockable.known_claims import ProjectClaims
 from synapse_hub.lockable.ledger import ClaimEnd
-from synapse_hub.lockable.plan import DropFiles, FreeFiles, ProjectClaims, ReportFiles, TakeFiles
 from tests.faults.scale import times
 from tests.model_based.core import Core
 from tests.model_based.takeovers import ANA, BEN, CYD, NAMESPACE, OWNS_TEAM, key_of, take, task_of
