@@ -101,7 +101,7 @@ class ChangeBuilder:
         """Return the unmerged versions and blobs that a file has now, or has had on its branch."""
         net = self._compare.net(candidate.start, candidate.file)
         # After a merge in which its own version has won, a branch no longer conflicts with the other one.
-        return self._made.includes([net, *self._history(candidate)])
+        return self._made.lineage([net, *self._history(candidate)])
 
     def _build(self, candidate: ChangeCandidate, own: _OwnPart, lineage: set[str]) -> UnmergedChange:
         file, compare = candidate.file, self._compare

@@ -22,7 +22,8 @@ from synapse_hub.lockable.changes import ClonePlace, UnmergedChange, Where
 from synapse_hub.lockable.edits import Edits, GitIsWriting, UncommittedFile
 from synapse_hub.lockable.hints import Hints
 from synapse_hub.lockable.ledger import CloneLedger
-from synapse_hub.lockable.making import MadeVersions, Save
+from synapse_hub.lockable.making import MadeVersions
+from synapse_hub.lockable.saves import Save
 from synapse_hub.lockable.scope import ObservedFiles
 from synapse_hub.lockable.unmerged_commits import BasedCommit
 

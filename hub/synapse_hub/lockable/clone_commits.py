@@ -20,7 +20,8 @@ from synapse_hub.lockable.branches import NO_REF, CloneRefs, RefTip, Stashed
 from synapse_hub.lockable.candidates import ChangeBuilder, ChangeCandidate
 from synapse_hub.lockable.changes import ClonePlace, UnmergedChange, Where
 from synapse_hub.lockable.clone_checkouts import CloneCheckouts
-from synapse_hub.lockable.making import MadeVersions, Save
+from synapse_hub.lockable.making import MadeVersions
+from synapse_hub.lockable.saves import Save
 from synapse_hub.lockable.scope import ObservedFiles
 from synapse_hub.lockable.unmerged_commits import BasedCommit, Diffs
 

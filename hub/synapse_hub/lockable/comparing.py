@@ -96,6 +96,14 @@ class FileComparer:
             added -= self.versions(earlier)
         return added
 
+    def load_added(self, questions: Iterable[tuple[BasedCommit, FileVersion, Iterable[str]]]) -> None:
+        """Prepare many calls of `added` at once. Each question has the arguments of one call."""
+        changes = []
+        for start, file, follows in questions:
+            changes.append(self.net(start, file))
+            changes += [self.net_in(start, commit, file.path) for commit in follows]
+        self.load(changes)
+
     def unmerged(self, versions: Collection[str], blob: str, question: MergeQuestion) -> set[str]:
         """Return those ``versions`` of the file ``blob`` that none of the question's bases has received."""
         left = set(versions)

@@ -5,12 +5,33 @@ unmerged change of a file. These functions change the ledger in place, so the ca
 """
 
 from collections.abc import Collection, Iterable, Sequence
+from typing import NamedTuple
 
+from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath, UnmergedChange, listed_paths
+from synapse_hub.lockable import ends
+from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath, UnmergedChange, claim_path, listed_paths
 from synapse_hub.lockable.ledger import KEPT_S, Ledger
+from synapse_hub.lockable.making import ReceivedFile
+from synapse_hub.lockable.owner import OwnersWord
 
 type VersionsOfFiles = dict[ClaimPath, frozenset[str]]
+
+
+class PresentWork(NamedTuple):
+    """What this machine has now.
+
+    Attributes:
+        claims: its claims.
+        versions: the versions of its unmerged changes.
+        users_files: the user's uncommitted files, lockable or not.
+        undecided: the files that may have a change in a clone that cannot be read.
+    """
+
+    claims: Sequence[Claim]
+    versions: VersionsOfFiles
+    users_files: Collection[ClaimPath]
+    undecided: Collection[ClaimPath]
 
 
 def versions_of(changes: Iterable[UnmergedChange]) -> VersionsOfFiles:
@@ -29,23 +50,42 @@ def inherit_unseen(ledger: Ledger, held: Iterable[Claim]) -> None:
         ledger.inherited.update(path for path in listed_paths(claim) if path not in ledger.protected)
 
 
-def forget_inherited(ledger: Ledger, existing: VersionsOfFiles, keep: Collection[ClaimPath]) -> None:
-    """Unmark the inherited files that have no ``existing`` version, except for those to ``keep``."""
-    ledger.inherited.intersection_update({*existing, *keep})
+def follow_ends(ledger: Ledger, own: list[Claim], word: OwnersWord, now: float) -> None:
+    """Store this machine's ``own`` claims. Record an end for each part of the stored ones that they lack."""
+    ended = ends.between(ledger.claims, own, ledger.protected, now)
+    ledger.ends = ends.explained([*ledger.ends, *ended], word.messages)
+    ledger.claims = own
+    ledger.seq = word.seq
 
 
-def forget_replaced(ledger: Ledger, existing: VersionsOfFiles, now: float) -> None:
-    """Drop the old records of replaced versions, unless their file has an ``existing`` version."""
+def note_merged(ledger: Ledger, here: Checkout, files: Iterable[ReceivedFile]) -> None:
+    """Record the merges that a clone has found. A later step tells the team's owner what they have overwritten."""
+    for file in files:
+        path = claim_path(here, file.path)
+        ledger.merged.add(path)
+        ledger.note_replaced(path, file.overwritten, unreported_base=file.base)
+
+
+def prune(ledger: Ledger, present: PresentWork, now: float) -> None:
+    """Drop what can no longer affect a plan or an alert. The four fields are independent of each other."""
+    changed_files = {*present.versions, *present.users_files}
+    ledger.ends = ends.still_relevant(ledger.ends, present.claims, present.versions, changed_files, now)
+
     oldest = now - KEPT_S
     ledger.replaced = {
-        path: replaced for path, replaced in ledger.replaced.items() if path in existing or replaced.at > oldest
+        path: record for path, record in ledger.replaced.items() if path in present.versions or record.at > oldest
     }
+
+    held = _held_paths(present.claims)
+    ledger.merged &= held
+    may_have_change = present.versions.keys() | held.intersection(present.undecided)
+    ledger.inherited &= may_have_change
 
 
 def note_protected(ledger: Ledger, own: Sequence[Claim], existing: VersionsOfFiles) -> None:
     """Store which ``existing`` versions this machine's ``own`` claims protect, for the time when one of them ends."""
     # A held file is listed even without a version. Otherwise `inherit_unseen` would take it for unseen.
-    protected = dict.fromkeys(held_paths(own), frozenset[str]())
+    protected = dict.fromkeys(_held_paths(own), frozenset[str]())
     claims = ClaimsByPath(own)
     for path, versions in existing.items():
         if any(claims.on(path)):
@@ -53,6 +93,6 @@ def note_protected(ledger: Ledger, own: Sequence[Claim], existing: VersionsOfFil
     ledger.protected = protected
 
 
-def held_paths(claims: Iterable[Claim]) -> set[ClaimPath]:
+def _held_paths(claims: Iterable[Claim]) -> set[ClaimPath]:
     """Return the files of the lockable ``claims``."""
     return {*listed_paths(claim) for claim in claims if claim.is_lockable}

@@ -1,40 +1,29 @@
-"""Keep a clone's ledger of the versions that were made in it, and are not merged. Start at `MadeVersions.learn`.
+"""Keep a clone's table of the versions that were made in it, and are not merged. Start at `MadeVersions.learn`.
 
-A "version" is a hunk of a text file against its merge base, or else the file's blob. A save, a stash or a commit that
-was created here makes the versions that it adds. It makes none that an older unmerged commit has, so squashing or
-picking a colleague's branch claims nothing.
+A "version" is the id of one hunk of a text file against its merge base, or else the file's blob. Git does not record
+on which machine a version was made, so this table does.
 
+Say main has the picture A. Ana commits B on a branch, and then saves C. Both B and C were made here. C "builds on" B,
+since B is in the history of her HEAD. C also "replaces" B, since the file no longer has it. Once C is merged, B is
+obsolete too, although main has never had it.
+
+A pass calls `learn` with what it has read, and `drop_merged` if a ref has moved. It calls `drop_gone` last.
 Paths are Git's. Methods may raise `CheckoutError`.
 """
 
 import time
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from synapse_git.claimed_work.arrival import Since
 from synapse_git.claimed_work.file_changes import Change
-from synapse_git.repo.commit_lists import Commit
-from synapse_git.repo.file_versions import FileVersion
 from synapse_hub.lockable.branches import CloneRefs
 from synapse_hub.lockable.changes import UnmergedChange
 from synapse_hub.lockable.comparing import FileComparer, MergeQuestion
 from synapse_hub.lockable.ledger import KEPT_S, Made
-from synapse_hub.lockable.unmerged_commits import BasedCommit
-
-
-class Save(NamedTuple):
-    """A ``file`` as it was saved, stashed or committed ``at`` a Unix time, on top of the commits that it ``follows``.
-
-    ``start`` is the new commit if it ``is_committed``, and otherwise HEAD.
-    """
-
-    start: BasedCommit
-    file: FileVersion
-    follows: tuple[str, ...]
-    at: float
-    is_committed: bool = False
+from synapse_hub.lockable.saves import CopyFinder, Save
 
 
 class ReceivedFile(NamedTuple):
@@ -56,10 +45,10 @@ class _LedgerEntry(NamedTuple):
 
 
 class MadeVersions:
-    """Keeps the ledger of one clone up to date during one pass.
+    """Keeps the table of one clone up to date during one pass.
 
     Attributes:
-        by_path: the ledger's own table, by path and then by version. It is changed in place.
+        by_path: the table, by path and then by version. It belongs to the stored ledger, and is changed in place.
         merged: the files of which a version was found merged.
     """
 
@@ -68,12 +57,17 @@ class MadeVersions:
         self.merged: list[ReceivedFile] = []
         self.compare = compare
         self._refs = refs
+        self._copies = CopyFinder(compare, refs.created)
 
-    def includes(self, changes: Iterable[Change]) -> set[str]:
-        """Return the versions and blobs of some changes of one file, and what those that were made here build on."""
+    def lineage(self, changes: Iterable[Change]) -> set[str]:
+        """Return the ids of all that some changes of one file contain or build on.
+
+        These are their versions, their files' blobs, and what the versions that were made here build on.
+        """
         found = set[str]()
         for change in changes:
             versions = self.compare.versions(change)
+            # Such a file is as in the merge base, so it adds nothing.
             if not versions:
                 continue
             found |= versions
@@ -87,106 +81,64 @@ class MadeVersions:
 
     def learn(self, saves: Sequence[Save]) -> None:
         """Add the versions that ``saves`` have made. They must be in the order of their making."""
-        self._preload_added(saves)
+        self.compare.load_added((save.start, save.file, save.follows) for save in saves)
         for save in saves:
             if save.is_committed:
                 self._mark_committed(save)
-        with_unknown = [save for save in saves if self._unknown_versions(save)]
-        self._preload_learning(with_unknown)
-        for save in with_unknown:
-            if new := self._new_versions(save):
-                self._record(save, new)
+
+        # Most saves were seen by an earlier pass. Ask Git about the others in batches.
+        unseen = [save for save in saves if self._unlisted_versions(save)]
+        self.compare.load_received(_merge_question(save) for save in unseen)
+        self.compare.load(*self._earlier_changes(save) for save in unseen)
+        self._copies.preload(unseen)
+
+        for save in unseen:
+            # An earlier save of this loop may have added some of them.
+            unlisted = self._unlisted_versions(save)
+            if own := unlisted - self._copies.copied(save, unlisted):
+                self._add(save, own)
 
     def _mark_committed(self, save: Save) -> None:
-        """Mark the versions of a commit that the ledger has already, from when they were saved."""
+        """Mark the versions of a commit that the table has already, from when they were saved."""
         made_here = self.by_path.get(save.file.path, {})
-        for version in self._added(save) & made_here.keys():
+        for version in self._added_by(save) & made_here.keys():
             made_here[version] = replace(made_here[version], is_committed=True)
 
-    def _added(self, save: Save) -> set[str]:
+    def _added_by(self, save: Save) -> set[str]:
         return self.compare.added(save.start, save.file, save.follows)
 
-    def _unknown_versions(self, save: Save) -> set[str]:
-        """Return the versions that a save adds, and that the ledger lacks."""
-        return self._added(save) - self.by_path.get(save.file.path, {}).keys()
+    def _unlisted_versions(self, save: Save) -> set[str]:
+        """Return the versions that a save adds, and that the table lacks."""
+        return self._added_by(save) - self.by_path.get(save.file.path, {}).keys()
 
-    def _new_versions(self, save: Save) -> set[str]:
-        """Return those unknown versions of a save that it has not copied from an older unmerged commit."""
-        new = self._unknown_versions(save)
-        for older in self._older_commits(save):
-            copied = new & {*self.compare.versions(change) for change in self._copyable_changes(save, older)}
-            if copied and self._is_unmerged(save, older):
-                new -= copied
-        return new
+    def _earlier_changes(self, save: Save) -> list[Change]:
+        """Return the file's change at each unmerged commit that the save was made on."""
+        return self.compare.history(save.start, save.follows, save.file.path)
 
-    def _record(self, save: Save, new: set[str]) -> None:
-        """Add those ``new`` versions of a save to the ledger that are not merged."""
-        start, file, compare = save.start, save.file, self.compare
-        net = compare.net(start, file)
-        builds_on = self.includes(compare.history(start, save.follows, file.path))
-        still_in_file = {*compare.versions(net), net.before.oid, net.after.oid}
-        overwritten = builds_on - still_in_file
-        unmerged = compare.unmerged(new, file.oid, MergeQuestion.since_fork(start, file.path))
-        # A commit may be merged before any pass has seen it. `drop_merged` would then never report what it overwrote.
-        is_merged_already = save.is_committed and unmerged != new
-        if is_merged_already and overwritten:
-            self._note_merged(file.path, start.bases, overwritten)
-        if not unmerged:
-            return
-        made = Made(
+    def _add(self, save: Save, versions: set[str]) -> None:
+        """Add those ``versions`` of a save to the table that are not merged."""
+        made = self._describe(save)
+        unmerged = self.compare.unmerged(versions, save.file.oid, _merge_question(save))
+        if unmerged:
+            self.by_path.setdefault(save.file.path, {}).update(dict.fromkeys(unmerged, made))
+        # A commit may be merged before any pass has seen it. `drop_merged` would then never report what it replaces.
+        has_merged_version = unmerged != versions
+        if save.is_committed and has_merged_version and made.replaces:
+            self._note_merged(save.file.path, made)
+
+    def _describe(self, save: Save) -> Made:
+        builds_on = self.lineage(self._earlier_changes(save))
+        change = self.compare.net(save.start, save.file)
+        still_in_file = {*self.compare.versions(change), change.before.oid, change.after.oid}
+        return Made(
             at=min(save.at, time.time()),
-            blob=file.oid,
-            bases=start.bases,
-            fork=start.fork,
+            blob=save.file.oid,
+            bases=save.start.bases,
+            fork=save.start.fork,
             builds_on=frozenset(builds_on),
-            replaces=frozenset(overwritten),
+            replaces=frozenset(builds_on - still_in_file),
             is_committed=save.is_committed,
         )
-        self.by_path.setdefault(file.path, {}).update(dict.fromkeys(unmerged, made))
-
-    # ---- the commits that a save may have copied ----
-
-    def _older_commits(self, save: Save) -> list[Commit]:
-        """List the unmerged commits of the last month that changed the file before ``save`` did."""
-        recent = save.start.commits.recent_by_path.get(save.file.path, [])
-        if not save.is_committed:
-            return recent
-        return [commit for commit in recent if self._is_older(commit, save)]
-
-    def _is_older(self, commit: Commit, save: Save) -> bool:
-        if commit.committed_at == save.at:
-            # Times are in whole seconds. Within one second, only a commit from elsewhere can be what was copied.
-            return commit.id not in self._refs.created
-        return commit.committed_at < save.at
-
-    def _copyable_changes(self, save: Save, older: Commit) -> list[Change]:
-        """Return what a squash of an older commit would copy and, if it is from elsewhere, what a cherry-pick would."""
-        path = save.file.path
-        picked = self.compare.between(older.parents[0], older.id, path)
-        squashed = self.compare.net_in(save.start, older.id, path)
-        return [squashed] if older.id in self._refs.created else [squashed, picked]
-
-    def _is_unmerged(self, save: Save, older: Commit) -> bool:
-        """Return true if an older commit has a version of the saved file that the base has not received."""
-        start, path = save.start, save.file.path
-        net = self.compare.net_in(start, older.id, path)
-        question = MergeQuestion(start.bases, Since(start.commits.fork(older.id), path))
-        return bool(self.compare.unmerged(self.compare.versions(net), net.after.oid, question))
-
-    # ---- filling the caches in batches, so that a save starts no Git processes of its own ----
-
-    def _preload_added(self, saves: Sequence[Save]) -> None:
-        changes = []
-        for save in saves:
-            changes.append(self.compare.net(save.start, save.file))
-            changes += [self.compare.net_in(save.start, commit, save.file.path) for commit in save.follows]
-        self.compare.load(changes)
-
-    def _preload_learning(self, saves: Sequence[Save]) -> None:
-        compare = self.compare
-        compare.load_received(MergeQuestion.since_fork(save.start, save.file.path) for save in saves)
-        compare.load(*compare.history(save.start, save.follows, save.file.path) for save in saves)
-        compare.load(*self._copyable_changes(save, older) for save in saves for older in self._older_commits(save))
 
     # ---- dropping versions ----
 
@@ -198,11 +150,11 @@ class MadeVersions:
         self.compare.load_received(entry.merge_question for entry in entries)
         for entry in entries:
             if not self.compare.unmerged([entry.version], entry.made.blob, entry.merge_question):
-                self._note_merged(entry.path, entry.made.bases, entry.made.replaces)
+                self._note_merged(entry.path, entry.made)
                 del self.by_path[entry.path][entry.version]
 
     def drop_gone(self, changes: Iterable[UnmergedChange]) -> None:
-        """Forget the versions that none of the clone's ``changes`` has.
+        """Forget the versions that none of the clone's ``changes`` has, and the paths that have no version left.
 
         A commit may come back, as by ``git reset ORIG_HEAD``, so its versions are kept for a while.
         """
@@ -218,6 +170,10 @@ class MadeVersions:
             if not made_here:
                 del self.by_path[path]
 
-    def _note_merged(self, path: str, bases: Sequence[str], overwritten: Collection[str]) -> None:
-        first_base = self._refs.base(bases[0])
-        self.merged.append(ReceivedFile(path, first_base.name, frozenset(overwritten)))
+    def _note_merged(self, path: str, made: Made) -> None:
+        first_base = self._refs.base(made.bases[0])
+        self.merged.append(ReceivedFile(path, first_base.name, made.replaces))
+
+
+def _merge_question(save: Save) -> MergeQuestion:
+    return MergeQuestion.since_fork(save.start, save.file.path)

@@ -48,14 +48,13 @@ class Clone:
 
     Attributes:
         refs: the refs as they were last read.
-        merged: the files of which a version was found merged. The caller takes them out.
     """
 
     def __init__(self, here: Checkout, ledger: CloneLedger, open_checkout: Callable[[str], Checkout]) -> None:
         self.here = here
         self.ledger = ledger
         self.refs: CloneRefs | None = None
-        self.merged: list[ReceivedFile] = []
+        self._merged: list[ReceivedFile] = []
         self._objects = GitObjects(here.common_dir)
         self._diffs = Diffs(here.common_dir)
         self._versions = VersionCache(here.common_dir)
@@ -138,6 +137,11 @@ class Clone:
             self._forget_gone_versions()
             self._forget_deleted_files()
 
+    def take_merged(self) -> list[ReceivedFile]:
+        """Return the files of which a version was found merged since the last call."""
+        merged, self._merged = self._merged, []
+        return merged
+
     def forget_checkouts(self) -> None:
         """Have the next pass ask Git about all files, since hints were lost."""
         self._checkouts.forget_all()
@@ -175,7 +179,7 @@ class Clone:
                 self._in_commits = self._commits.read_stashes_and_branches(self.refs, made)
                 self._in_commits_stamp = stamp
         finally:
-            self.merged += made.merged
+            self._merged += made.merged
         return self._in_commits + self._checkouts.changes()
 
     def _read_refs(self) -> CloneRefs:

@@ -3,7 +3,8 @@
 There are three sources: the clones on this machine, the "owner" (the hub that grants the project's claims), and the
 ledger, which stores what neither can tell later. A "version" is the id of one unmerged change of a file.
 
-A pass of the project's worker calls `hear` and `observe`, then `prepare_plan` before each plan, and `save` at its end.
+A pass of the project's worker calls `hear` and `observe`, then `prepare_plan` before each plan, `follow_ends` after
+each request to the owner, and `save` at its end. `ledger_updates` has the rules by which these change the ledger.
 """
 
 import os
@@ -20,11 +21,11 @@ from synapse_hub.core.claim import Claim
 from synapse_hub.core.notices import EndCause
 from synapse_hub.event_loop import EventLoop
 from synapse_hub.lockable import ends, ledger, ledger_updates, plan
-from synapse_hub.lockable.changes import ChangesByPath, ClaimPath, UnmergedChange, claim_path
+from synapse_hub.lockable.changes import ChangesByPath, ClaimPath, UnmergedChange
 from synapse_hub.lockable.clones import ProjectClones, ProjectWorktrees
 from synapse_hub.lockable.hints import Hints
 from synapse_hub.lockable.known_claims import ProjectClaims
-from synapse_hub.lockable.ledger_updates import VersionsOfFiles, versions_of
+from synapse_hub.lockable.ledger_updates import PresentWork, VersionsOfFiles, versions_of
 from synapse_hub.lockable.owner import OwnersWord, ProjectOwner
 from synapse_hub.lockable.scope import Scope
 from synapse_hub.lockable.surroundings import Surroundings
@@ -114,49 +115,43 @@ class ProjectState:
 
     def follow_ends(self, word: OwnersWord) -> None:
         """Remember the claims of this machine that have ended since the owner was last heard, and why."""
-        with self.lock:
-            self._follow_ends(word)
-
-    def _follow_ends(self, word: OwnersWord) -> None:
-        if not word.is_current:
-            return
-        own = self._claims_to_remember(word)
-        ended = ends.between(self.ledger.claims, own, self.ledger.protected, time.time())
-        self.ledger.ends = ends.explained([*self.ledger.ends, *ended], word.messages)
-        self.ledger.claims = own
-        self.ledger.seq = word.seq
+        if word.is_current:
+            with self.lock:
+                ledger_updates.follow_ends(self.ledger, self._claims_to_remember(word), word, time.time())
 
     def _claims_to_remember(self, word: OwnersWord) -> list[Claim]:
         """Return this machine's claims whose end would matter, with their times by the wall clock."""
-        clock_ahead_s = round(time.time() - self._services.hub.now())
-        person = agent_names.person()
         own = ProjectClaims(word.claims).own
         # Without lockable files, an end matters only for the alert that the user has lost her claim.
         if not self.clones.with_lockable:
+            person = agent_names.person()
             own = [claim for claim in own if claim.holder == person]
+        # Each change of these claims causes a write of the ledger. So round the times, and leave out what an end does
+        # not need.
+        clock_ahead_s = round(time.time() - self._services.hub.now())
         return [replace(claim.shifted(clock_ahead_s), report=None, checkpoint=None) for claim in own]
 
     # ---- reading the clones ----
 
     def observe(self, word: OwnersWord, hints: Hints) -> None:
         """Bring the ledger up to date with the owner's claims and with the clones."""
+        self.follow_ends(word)
         with self.lock:
-            self._follow_ends(word)
             ledger_updates.inherit_unseen(self.ledger, ProjectClaims(word.claims).held)
-            lost = [end.claim for end in self.ledger.ends if end.is_alarming and not end.claim.is_lockable]
+            lost = self._lost_typed_claims()
             scope = Scope(lost=lost, inherited=frozenset(self.ledger.inherited))
             # A clone without lockable files may still have a change under a lost claim, or prove a reported merge.
             needs_all = bool(lost) or any(has_reported_files(claim) for claim in word.claims)
             self.clones.observe(self.registered(), hints, scope, needs_all=needs_all)
-            self._move_merged_to_ledger()
+            for clone in self.clones.by_key.values():
+                ledger_updates.note_merged(self.ledger, clone.here, clone.take_merged())
 
-    def _move_merged_to_ledger(self) -> None:
-        for clone in self.clones.by_key.values():
-            for file in clone.merged:
-                path = claim_path(clone.here, file.path)
-                self.ledger.merged.add(path)
-                self.ledger.note_replaced(path, file.overwritten, unreported_base=file.base)
-            clone.merged.clear()
+    def _lost_typed_claims(self) -> list[Claim]:
+        """Return the claims that the user has made with ``claim``, and that have ended against her will.
+
+        She gets an alert about each change under them. So their files are observed even if they are not lockable.
+        """
+        return [end.claim for end in self.ledger.ends if end.is_alarming and not end.claim.is_lockable]
 
     # ---- the inputs of a plan ----
 
@@ -167,45 +162,46 @@ class ProjectState:
             changes = self.clones.changes()
             existing = versions_of(changes)
             own = ProjectClaims(word.claims).own
-            held = ledger_updates.held_paths(own)
+            undecided = self._undecided(existing)
 
             for path, versions in facts.replaced.items():
                 self.ledger.note_replaced(path, versions)
-            changed_files = {*existing, *facts.users_files}
-            self.ledger.ends = ends.still_relevant(self.ledger.ends, own, existing, changed_files, now)
-            ledger_updates.forget_replaced(self.ledger, existing, now)
-            self.ledger.merged &= held
-            undecided = self._undecided(existing)
-            ledger_updates.forget_inherited(self.ledger, existing, keep=undecided & held)
-
-            self.known = ProjectClaims(
-                claims=word.claims,
-                clock_ahead_s=now - self._services.hub.now(),
-                ends=list(self.ledger.ends),
-                replaced=self._still_replaced(facts.up_to_date),
-                merged=set(self.ledger.merged),
-                proved=facts.proved,
-                undecided=undecided,
-                now=now,
-            )
-            self.live = plan.live_changes([*changes, *facts.announced], self.known)
+            present = PresentWork(own, existing, facts.users_files, undecided)
+            ledger_updates.prune(self.ledger, present, now)
             if word.is_current:
                 ledger_updates.note_protected(self.ledger, own, existing)
 
+            self.known = self._known_claims(word, facts, undecided, now)
+            self.live = plan.live_changes([*changes, *facts.announced], self.known)
+
     def _undecided(self, existing: VersionsOfFiles) -> set[ClaimPath]:
-        """Return the inherited files whose change was not found, but may be in a clone that cannot be read."""
+        """Return the files that must not be freed yet, because their change may be in a clone that cannot be read.
+
+        That concerns only the files whose claim is older than the ledger. For all others, it has the last known change.
+        """
         are_all_there = all(os.path.isdir(entry.repository) for entry in self.registered().worktrees)
         if are_all_there and not self.clones.has_gaps:
             return set()
         return self.ledger.inherited - existing.keys()
 
-    def _still_replaced(self, up_to_date: Sequence[UnmergedChange]) -> VersionsOfFiles:
-        """Return the replaced versions. One that was brought back on top of the merged version counts as new."""
-        restored = versions_of(up_to_date)
-        return {
-            path: replaced.versions.difference(restored.get(path, ()))
-            for path, replaced in self.ledger.replaced.items()
+    def _known_claims(self, word: OwnersWord, facts: PlanFacts, undecided: set[ClaimPath], now: float) -> ProjectClaims:
+        """Combine the owner's claims with copies of the ledger's fields, which other threads can then read freely."""
+        # To bring an overwritten version back on top of the merged one is a new change.
+        brought_back = versions_of(facts.up_to_date)
+        obsolete = {
+            path: record.versions.difference(brought_back.get(path, ()))
+            for path, record in self.ledger.replaced.items()
         }
+        return ProjectClaims(
+            claims=word.claims,
+            clock_ahead_s=now - self._services.hub.now(),
+            ends=list(self.ledger.ends),
+            replaced=obsolete,
+            merged=set(self.ledger.merged),
+            proved=facts.proved,
+            undecided=undecided,
+            now=now,
+        )
 
 
 def has_reported_files(claim: Claim) -> bool:
