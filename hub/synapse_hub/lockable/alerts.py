@@ -14,6 +14,7 @@ from typing import NamedTuple
 from synapse_git.base import path_lists, repo_paths, texts
 from synapse_git.protocol.alerts import Alert, AlertCause, SetAsideCommand
 from synapse_hub.core.claim import Claim
+from synapse_hub.lockable import ends
 from synapse_hub.lockable.changes import ChangesByPath, ClaimPath, ClaimsByPath, ClonePlace, UnmergedChange, Where
 from synapse_hub.lockable.known_claims import ProjectClaims
 
@@ -176,14 +177,18 @@ def _held_alert(file: FileAtRisk, changes: Sequence[UnmergedChange], holder: str
 def _lost(changed: Sequence[FileAtRisk], known: ProjectClaims) -> Iterator[Alert]:
     """Yield an alert for each file whose claim was lost, and that is not claimed again. The latest loss comes first."""
     present_claims = ClaimsByPath(known.own)
+    # The files that she has claimed again after a loss, and has then released or merged.
+    settled_since = set[ClaimPath]()
     for end in reversed(known.ends):
-        if not end.is_alarming:
-            continue
-        lost_claim = ClaimsByPath([end.claim])
-        notice = texts.without_lockable_tasks(end.notice)
-        for file in changed:
-            if _covers(lost_claim, file) and not _covers(present_claims, file):
-                yield file.alert(AlertCause.LOST, "no longer claimed", texts.safe(notice, most=None))
+        if end.is_alarming:
+            lost_claim = ClaimsByPath([end.claim])
+            notice = texts.safe(texts.without_lockable_tasks(end.notice), most=None)
+            for file in changed:
+                is_lost = _covers(lost_claim, file) and file.path not in settled_since
+                if is_lost and not _covers(present_claims, file):
+                    yield file.alert(AlertCause.LOST, "no longer claimed", notice)
+        elif end.claim.is_lockable:
+            settled_since.update(ends.silenced([end]))
 
 
 def _covers(claims: ClaimsByPath, file: FileAtRisk) -> bool:

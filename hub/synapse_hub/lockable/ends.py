@@ -113,17 +113,20 @@ def still_relevant(
 
 
 def _part_claimed_again(end: ClaimEnd, own: Sequence[Claim], existing: VersionsByPath) -> ClaimEnd | None:
-    """Return the part of ``end`` whose files a newer version has claimed again. It raises no alert.
+    """Return the part of ``end`` whose files a newer version has claimed again.
 
-    If the newer version is undone, the ended ones must not keep the new claim alive.
+    If the newer version is undone, the ended ones must not keep the new claim alive, and the end's alert comes back.
     """
+    # A typed claim may have stood beside a lockable claim of the same file. Its end leaves that claim as it is.
+    if not end.claim.is_lockable:
+        return None
     newer_claims = ClaimsByPath(claim for claim in own if claim.is_lockable and not _is_same_grant(claim, end))
     surviving = _still_existing(silenced([end]), existing)
     claimed_again = {path: versions for path, versions in surviving.items() if _covers(newer_claims, path)}
     part = narrowed(end.claim, set(claimed_again))
     if not part:
         return None
-    return replace(end, claim=part, versions=claimed_again, notice="")
+    return replace(end, claim=part, versions=claimed_again)
 
 
 def _unclaimed_part(

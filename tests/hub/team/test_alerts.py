@@ -142,6 +142,23 @@ def test_her_own_release_and_a_lost_claim_without_work_are_no_alerts(people):
     assert bob.alerts() == bob.notifications() == []
 
 
+def test_the_alert_about_a_lost_file_returns_after_an_undone_save_but_not_after_a_release(box, tmp_path):
+    with two_people(box, tmp_path, lockable="*.py") as (ana, bob):
+        bob.sh("git switch -qc work; echo mine >>src/a.py; git commit -qam mine")
+        settle(bob, ana)
+        ana.sh(f"{FORCE} src/a.py")
+        for step, expected in (("git restore src/a.py", 1), ("synapse-git release src/a.py", 0)):
+            settle(bob, ana)
+            assert len(bob.alerts()) == 1
+            bob.sh("echo more >>src/a.py")
+            settle(bob, ana)
+            assert not bob.alerts()
+            bob.sh(step)
+            settle(bob, ana)
+            assert len(bob.alerts()) == expected
+            assert ana.synapse("check", "src/a.py").code == 0
+
+
 def test_of_lockable_files_only_one_that_is_forced_away_alerts(box, tmp_path):
     """The other two are merged one after the other, while Bob's hub is off."""
     with two_people(box, tmp_path, lockable="*.py") as (ana, bob):

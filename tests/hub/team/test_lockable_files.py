@@ -354,6 +354,16 @@ def test_a_save_that_is_undone_does_not_bring_a_released_claim_back(team):
     assert not settled(owner, member)
 
 
+def test_the_forced_end_of_a_typed_claim_leaves_an_earlier_lockable_claim(team):
+    owner, member = team
+    sh(member, "echo more >>boat.png; git commit -qam boat")
+    assert settled(owner, member) == {"boat.png"}
+    member.done("synapse-git", "claim", "boat.png", "-t", "art", agent="ben")
+    settle(member, owner)
+    member.done("synapse-git", "release", "-t", "art", "--force", "--reason", "stuck")
+    assert settled(owner, member) == {"boat.png"}
+
+
 def test_a_refused_change_gets_the_file_when_its_holder_is_done(team):
     owner, member = team
     owner.write("boat.png")
