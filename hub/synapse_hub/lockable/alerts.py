@@ -165,10 +165,10 @@ def _held_alert(file: FileAtRisk, changes: Sequence[UnmergedChange], holder: str
     """Word the alert. ``changes`` is empty for a file that calls for no lockable claim."""
     problem = f"claimed by {texts.safe(holder)}"
     if changes:
-        advice = "Your commit will be refused, so ask the holder"
+        advice = "A commit of it will be refused, so ask the holder"
         return _with_way_out(_foremost(changes), AlertCause.HELD, problem, advice)
     send = f"synapse-git send --to {texts.shell(holder)} TEXT"
-    return file.alert(AlertCause.HELD, problem, f"Your commit will be refused, so ask first: {send}")
+    return file.alert(AlertCause.HELD, problem, f"A commit of it will be refused, so ask first: {send}")
 
 
 # ---- the claim was lost ----

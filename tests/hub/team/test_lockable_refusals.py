@@ -64,4 +64,4 @@ def test_a_claim_that_main_has_passed_by_advises_one_forced_release(box, people)
         assert "may be left over: main has changed the file" in text
     ana.sh(text.partition("(this is logged):")[2].splitlines()[0])
     for text in answers(ana):
-        assert "hears of its forced release, or for another" in text and "--force" not in text
+        assert "hears that its claim has ended, or for another" in text and "--force" not in text

@@ -39,7 +39,7 @@ def test_without_an_answer_no_team_is_started(box):
 @pytest.mark.parametrize("name", ["ana's api", "-api"])
 def test_without_a_terminal_edits_lock_and_status_says_how_to_switch(box, name):
     started = box.done("synapse-git", "team", "init", "--listen", "127.0.0.1:0", "--", name)
-    assert "Edits lock" in started and "hub install-service" in started and "only through a tunnel" in started
+    assert "Agents' edits lock" in started and "hub install-service" in started and "only through a tunnel" in started
     box.done("sh", "-c", re.search("To invite several: (.*)", started)[1])
     box.done("sh", "-c", re.search("To warn instead: (.*)", box.synapse("team", "status").out)[1])
     assert edits_of(box) == "warn"
