@@ -20,6 +20,7 @@ from synapse_hub.core.events import MessageSent, made_from
 from synapse_hub.core.merged_versions import MergedVersion
 from synapse_hub.event_loop import EventLoop
 from synapse_hub.lockable.claim_steps import DropFiles, FreeFiles, ReportFiles, TakeFiles
+from synapse_hub.lockable.known_claims import ProjectClaims
 from synapse_hub.service.callers import of_user
 from synapse_hub.service.services import Services
 from synapse_hub.service.team import claim_work, owner_sync
@@ -41,6 +42,11 @@ class OwnersWord(NamedTuple):
     messages: list[MessageSent]
     seq: int
     owners_seq: int
+
+    @property
+    def own_claims(self) -> list[Claim]:
+        """The claims of this machine that protect files for longer than an edit."""
+        return ProjectClaims(self.claims).own
 
 
 @dataclass(eq=False)

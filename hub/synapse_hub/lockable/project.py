@@ -12,7 +12,7 @@ from synapse_git.base import os_paths
 from synapse_git.base.constants import DEFAULT_WORKTREE
 from synapse_git.repo import checkout, unused_worktrees
 from synapse_hub.core.claim import Claim, machine_of, tree_key
-from synapse_hub.lockable import alerts, merge_proofs, plan, sending
+from synapse_hub.lockable import alerts, merge_proofs, plan, plan_inputs, refreshing, sending
 from synapse_hub.lockable.alerts import FileAtRisk
 from synapse_hub.lockable.branches import CloneRefs
 from synapse_hub.lockable.changes import ClaimPath, UnmergedChange
@@ -21,7 +21,8 @@ from synapse_hub.lockable.hints import Hints
 from synapse_hub.lockable.ledger import ClaimEnd
 from synapse_hub.lockable.merge_questions import MergeAnswers, MergeQuestion
 from synapse_hub.lockable.owner import OwnersWord
-from synapse_hub.lockable.project_state import PlanFacts, ProjectState, has_reported_files
+from synapse_hub.lockable.plan_inputs import PlanFacts
+from synapse_hub.lockable.project_state import ProjectState
 from synapse_hub.lockable.sending import StepSender
 from synapse_hub.lockable.step_order import StepOrder
 from synapse_hub.lockable.surroundings import Surroundings
@@ -72,8 +73,8 @@ class ProjectReconciler:
         ``on_protected`` is called once the files are claimed and the alerts are shown, since a hook waits for that.
         A skipped pass does not call it.
         """
-        word = self._state.hear()
-        self._state.observe(word, hints)
+        word = refreshing.hear(self._state)
+        refreshing.observe(self._state, word, hints)
         self._keep_watching()
         inputs = self._inputs(word, hints)
         if inputs == self._settled_inputs and not hints.is_thorough:
@@ -95,7 +96,7 @@ class ProjectReconciler:
         """Return true if a pass might now find that a colleague's claimed file is merged."""
         state = self._state
         of_colleagues = [claim for claim in state.owner.claims() if machine_of(claim.holder) and not claim.revoked]
-        reported = [claim for claim in of_colleagues if has_reported_files(claim)]
+        reported = [claim for claim in of_colleagues if refreshing.has_reported_files(claim)]
         if not reported:
             return False
         for claim in reported:
@@ -178,12 +179,12 @@ class ProjectReconciler:
         self._merge_answers.refresh(word)
         facts = PlanFacts(
             proved=proved,
-            replaced=self._merge_answers.replaced(),
+            replaced_at_owner=self._merge_answers.replaced(),
             up_to_date=self._merge_answers.up_to_date(),
             users_files=[file.path for file in self._users_files(word)],
             announced=hints.announced,
         )
-        state.prepare_plan(word, facts)
+        plan_inputs.prepare(state, word, facts)
         # While the owner is out of contact, the claims stay as they are. The alerts still need the updated state.
         if not word.is_current:
             return ClaimSteps(proved=[], takes=[], frees=[], reports=[], drops=[])
@@ -200,9 +201,7 @@ class ProjectReconciler:
         # The answer to a request says nothing about other claims, so wait for the owner's feed.
         if was_refused or any(sending.concerns_colleague(step) for step in steps):
             self._state.owner.catch_up()
-        word = self._state.hear()
-        self._state.follow_ends(word)
-        return word
+        return refreshing.hear(self._state)
 
     def _show_alerts(self, word: OwnersWord, over_limit: Collection[ClaimPath]) -> None:
         state = self._state

@@ -1,0 +1,84 @@
+"""Compute the two inputs of a project's next plan, `ProjectState.live` and `ProjectState.known`. Start at `prepare`.
+
+The ledger is what this machine stores about a project, and the "owner" is the hub that grants the project's claims.
+A "version" is the id of one unmerged change of a file. It is "replaced" once a later version has overwritten it and
+has been merged, and then it needs no claim. Only the project's worker calls this module.
+"""
+
+import os
+import time
+from collections.abc import Collection, Mapping, Sequence
+from typing import NamedTuple
+
+from synapse_hub.lockable import ledger_updates, plan
+from synapse_hub.lockable.changes import ClaimPath, UnmergedChange
+from synapse_hub.lockable.known_claims import ProjectClaims
+from synapse_hub.lockable.ledger import Ledger
+from synapse_hub.lockable.ledger_updates import PresentWork, VersionsOfFiles, versions_of
+from synapse_hub.lockable.owner import OwnersWord
+from synapse_hub.lockable.project_state import ProjectState
+
+
+class PlanFacts(NamedTuple):
+    """What a plan needs besides the owner's claims and the ledger.
+
+    Attributes:
+        proved: the claimed files that this machine has found merged, by their claim's task and epoch.
+        replaced_at_owner: the replaced versions that the owner has recorded.
+        up_to_date: the changes that were made on their file's last merged version.
+        users_files: the user's uncommitted files, lockable or not.
+        announced: the changes that agents are about to make.
+    """
+
+    proved: Mapping[tuple[str, int], Collection[ClaimPath]]
+    replaced_at_owner: Mapping[ClaimPath, Collection[str]]
+    up_to_date: Sequence[UnmergedChange]
+    users_files: Collection[ClaimPath]
+    announced: Sequence[UnmergedChange]
+
+
+def prepare(state: ProjectState, word: OwnersWord, facts: PlanFacts) -> None:
+    """Update the ledger, and then set ``known`` and ``live`` from it."""
+    with state.lock:
+        now = time.time()
+        changes = state.clones.changes()
+        versions = versions_of(changes)
+        present = PresentWork(word.own_claims, versions, facts.users_files, _undecided(state, versions))
+
+        for path, replaced in facts.replaced_at_owner.items():
+            state.ledger.note_replaced(path, replaced)
+        ledger_updates.prune(state.ledger, present, now)
+        # While the owner is out of contact, the claims may have ended. A new version then does not count as protected.
+        if word.is_current:
+            ledger_updates.note_protected(state.ledger, present.claims, versions)
+
+        # Other threads read `known` without the lock, so it gets copies of the ledger's fields.
+        state.known = ProjectClaims(
+            claims=word.claims,
+            clock_ahead_s=state.clock_ahead_s(),
+            ends=list(state.ledger.ends),
+            replaced=_still_replaced(state.ledger, facts.up_to_date),
+            merged=set(state.ledger.merged),
+            proved=facts.proved,
+            undecided=present.undecided,
+            now=now,
+        )
+        state.live = plan.live_changes([*changes, *facts.announced], state.known)
+
+
+def _undecided(state: ProjectState, versions: VersionsOfFiles) -> set[ClaimPath]:
+    """Return the files that must not be freed yet, because their change may be in a clone that was never read.
+
+    The ledger has the last known changes of an unreadable clone. But an "inherited" file was claimed before the ledger
+    began, as by an earlier release, so its change may be unknown.
+    """
+    is_a_clone_missing = not all(os.path.isdir(entry.repository) for entry in state.registered().worktrees)
+    if is_a_clone_missing or state.clones.has_gaps:
+        return state.ledger.inherited - versions.keys()
+    return set()
+
+
+def _still_replaced(ledger: Ledger, up_to_date: Sequence[UnmergedChange]) -> VersionsOfFiles:
+    """Return the replaced versions, except those that somebody has brought back on top of the merged version."""
+    brought_back = versions_of(up_to_date)
+    return {path: record.versions.difference(brought_back.get(path, ())) for path, record in ledger.replaced.items()}
