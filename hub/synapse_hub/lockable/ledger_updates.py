@@ -13,7 +13,6 @@ from synapse_hub.lockable import ends
 from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath, UnmergedChange, claim_path, listed_paths
 from synapse_hub.lockable.ledger import KEPT_S, Ledger
 from synapse_hub.lockable.making import ReceivedFile
-from synapse_hub.lockable.owner import OwnersWord
 
 type VersionsOfFiles = dict[ClaimPath, frozenset[str]]
 
@@ -48,14 +47,6 @@ def inherit_unseen(ledger: Ledger, held: Iterable[Claim]) -> None:
     """
     for claim in held:
         ledger.inherited.update(path for path in listed_paths(claim) if path not in ledger.protected)
-
-
-def follow_ends(ledger: Ledger, own: list[Claim], word: OwnersWord, now: float) -> None:
-    """Store this machine's ``own`` claims. Record an end for each part of the stored ones that they lack."""
-    ended = ends.between(ledger.claims, own, ledger.protected, now)
-    ledger.ends = ends.explained([*ledger.ends, *ended], word.messages)
-    ledger.claims = own
-    ledger.seq = word.seq
 
 
 def note_merged(ledger: Ledger, here: Checkout, files: Iterable[ReceivedFile]) -> None:

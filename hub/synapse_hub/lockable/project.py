@@ -12,7 +12,7 @@ from synapse_git.base import os_paths
 from synapse_git.base.constants import DEFAULT_WORKTREE
 from synapse_git.repo import checkout, unused_worktrees
 from synapse_hub.core.claim import Claim, machine_of, tree_key
-from synapse_hub.lockable import alerts, merge_proofs, plan, plan_inputs, refreshing, sending
+from synapse_hub.lockable import alerts, merge_proofs, own_claims, plan, plan_inputs, scanning, sending
 from synapse_hub.lockable.alerts import FileAtRisk
 from synapse_hub.lockable.branches import CloneRefs
 from synapse_hub.lockable.changes import ClaimPath, UnmergedChange
@@ -73,8 +73,8 @@ class ProjectReconciler:
         ``on_protected`` is called once the files are claimed and the alerts are shown, since a hook waits for that.
         A skipped pass does not call it.
         """
-        word = refreshing.hear(self._state)
-        refreshing.observe(self._state, word, hints)
+        word = own_claims.refresh(self._state)
+        scanning.scan(self._state, word, hints)
         self._keep_watching()
         inputs = self._inputs(word, hints)
         if inputs == self._settled_inputs and not hints.is_thorough:
@@ -96,7 +96,7 @@ class ProjectReconciler:
         """Return true if a pass might now find that a colleague's claimed file is merged."""
         state = self._state
         of_colleagues = [claim for claim in state.owner.claims() if machine_of(claim.holder) and not claim.revoked]
-        reported = [claim for claim in of_colleagues if refreshing.has_reported_files(claim)]
+        reported = [claim for claim in of_colleagues if scanning.has_reported_files(claim)]
         if not reported:
             return False
         for claim in reported:
@@ -201,7 +201,7 @@ class ProjectReconciler:
         # The answer to a request says nothing about other claims, so wait for the owner's feed.
         if was_refused or any(sending.concerns_colleague(step) for step in steps):
             self._state.owner.catch_up()
-        return refreshing.hear(self._state)
+        return own_claims.refresh(self._state)
 
     def _show_alerts(self, word: OwnersWord, over_limit: Collection[ClaimPath]) -> None:
         state = self._state

@@ -1,7 +1,8 @@
 """Hold what this machine knows of one project. The project's worker and the hooks' threads share it.
 
 There are three sources: the clones on this machine, the "owner" (the hub that grants the project's claims), and the
-ledger, which stores what neither can tell later. The worker updates this state through `refreshing` and `plan_inputs`.
+ledger, which stores what neither can tell later.
+In each pass, the worker updates this state through `own_claims`, `scanning` and `plan_inputs`, in this order.
 """
 
 import os
