@@ -74,9 +74,9 @@ class ProjectClones:
     def changes(self) -> list[UnmergedChange]:
         return [*clone.changes for clone in self._ledger.clones.values()]
 
-    def observe(self, registered: ProjectWorktrees, hints: Hints, scope: Scope, *, needs_all: bool) -> None:
-        """Bring the ledger up to date. With ``needs_all``, also read the clones that have no lockable files."""
-        finder = CloneFinder(self._namespace, self._open_checkout, registered.is_team, needs_all)
+    def observe(self, registered: ProjectWorktrees, hints: Hints, scope: Scope, *, all_clones: bool) -> None:
+        """Bring the ledger up to date. With ``all_clones``, also read the clones that have no lockable files."""
+        finder = CloneFinder(self._namespace, self._open_checkout, registered.is_team, all_clones)
         clones: dict[str, Clone] = {}
         with_lockable = set[str]()
         problems: dict[str, str] = {}

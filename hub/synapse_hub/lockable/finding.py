@@ -28,13 +28,13 @@ class CloneFinder(NamedTuple):
 
     Attributes:
         open_checkout: returns the checkout at a root.
-        needs_all: also find the clones that have no lockable files.
+        all_clones: also find the clones that have no lockable files.
     """
 
     namespace: str
     open_checkout: Callable[[str], Checkout]
     is_team: bool
-    needs_all: bool
+    all_clones: bool
 
     def find(self, repository: str, *, has_lockable_change: bool) -> Iterator[FoundClone]:
         """Yield a repository's clone and then its submodules, as far as they are to be observed.
@@ -49,7 +49,7 @@ class CloneFinder(NamedTuple):
         submodule_roots = sorted(with_attribute.difference(roots.values()))
         is_in_checkout = any(root in with_attribute for root in roots.values())
         has_attribute = is_in_checkout or self._is_on_remote(repository) or has_lockable_change
-        if not (has_attribute or submodule_roots or self.needs_all):
+        if not (has_attribute or submodule_roots or self.all_clones):
             return
 
         here = self.open_checkout(next(iter(roots.values())))
@@ -57,7 +57,7 @@ class CloneFinder(NamedTuple):
             return
         is_enabled = settings.LOCKABLE.is_on(here.settings)
         has_lockable = is_enabled and has_attribute
-        if has_lockable or self.needs_all:
+        if has_lockable or self.all_clones:
             yield FoundClone(clone_key(here), here, has_lockable)
         if is_enabled:
             yield from self._submodules(submodule_roots)

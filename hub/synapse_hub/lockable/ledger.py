@@ -76,6 +76,11 @@ class ClaimEnd(msgspec.Struct, frozen=True):
         """Whether the user has lost a claim of her own. An agent reads its messages, and `run` reports its loss."""
         return bool(self.notice) and self.claim.holder == agent_names.person() and not self.claim.process
 
+    @property
+    def is_loss_of_explicit_claim(self) -> bool:
+        """Whether the user has lost a claim that she has asked for, and that no change of a lockable file has taken."""
+        return self.is_alarming and not self.claim.is_lockable
+
 
 class Replaced(msgspec.Struct, frozen=True):
     """The ``versions`` of a file that were overwritten by a merge ``at`` a Unix time.

@@ -96,7 +96,7 @@ class ProjectReconciler:
         """Return true if a pass might now find that a colleague's claimed file is merged."""
         state = self._state
         of_colleagues = [claim for claim in state.owner.claims() if machine_of(claim.holder) and not claim.revoked]
-        reported = [claim for claim in of_colleagues if scanning.has_reported_files(claim)]
+        reported = [claim for claim in of_colleagues if scanning.awaits_merge(claim)]
         if not reported:
             return False
         for claim in reported:

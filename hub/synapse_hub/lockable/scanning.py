@@ -1,10 +1,16 @@
-"""Choose what to read in a project's clones, and store what is found in the project's ledger. Start at `scan`.
+"""Read a project's clones, and update the ledger, which is what this machine stores about it. Start at `scan`.
 
-Usually only the files with Git's attribute ``lockable`` are read, in the clones that have such files. This module has
-the exceptions. Only the project's worker calls it.
+Usually a scan reads only the files with Git's attribute ``lockable``, in the clones that have such files. There are two
+exceptions:
+
+- Ana has run ``synapse-git claim src``, and a colleague has forced that claim away. She gets an alert about each of her
+  changes in ``src``. So those files are read in all her clones, although they lack the attribute.
+- Somebody holds logo.psd, and has reported her commit of it. Whoever sees that commit's change in main may end her
+  claim. Any clone may be the first to get it, so all are read.
 """
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from synapse_hub.core.claim import Claim
 from synapse_hub.lockable import ledger_updates
@@ -15,37 +21,35 @@ from synapse_hub.lockable.project_state import ProjectState
 from synapse_hub.lockable.scope import Scope
 
 
-def scan(state: ProjectState, fetched: OwnersWord, hints: Hints) -> None:
-    """Read the clones, and store their unmerged changes and the merges that they show."""
+class _ScanTargets(NamedTuple):
+    files: Scope
+    all_clones: bool
+
+
+def scan(state: ProjectState, word: OwnersWord, hints: Hints) -> None:
+    """Read the clones. ``word`` has the project's present claims. Only the project's worker calls this."""
     with state.lock:
-        scope = _choose_files(state.ledger, fetched.own_claims)
-        # A clone without lockable files may have a change under a lost claim, or have fetched the merge of a held file.
-        reads_every_clone = bool(scope.lost) or any(has_reported_files(claim) for claim in fetched.claims)
-        state.clones.observe(state.registered(), hints, scope, needs_all=reads_every_clone)
+        # This comes first, because the targets include the files that it marks.
+        held_here = [claim for claim in word.own_claims if claim.is_lockable]
+        ledger_updates.inherit_unseen(state.ledger, held_here)
+
+        targets = _choose_targets(state.ledger, word.claims)
+
+        # Each clone writes its unmerged changes to the ledger by itself, but not the merges that it has found.
+        state.clones.observe(state.registered(), hints, targets.files, all_clones=targets.all_clones)
         for clone in state.clones.by_key.values():
             ledger_updates.note_merged(state.ledger, clone.here, clone.take_merged())
 
 
-def _choose_files(ledger: Ledger, own_claims: Sequence[Claim]) -> Scope:
-    """Return the files to read besides the usual ones. Mark the newly inherited files in the ledger.
-
-    A file is "inherited" if this machine holds it, but no pass has seen its change, as after an upgrade. Any change of
-    it then counts, even an old or untracked one.
-    """
-    ledger_updates.inherit_unseen(ledger, [claim for claim in own_claims if claim.is_lockable])
-    return Scope(lost=_lost_explicit_claims(ledger), inherited=frozenset(ledger.inherited))
-
-
-def _lost_explicit_claims(ledger: Ledger) -> list[Claim]:
-    """Return the claims that the user has made with ``synapse-git claim``, and that have expired or were forced away.
-
-    She gets an alert about each change under such a claim, whether its file is lockable or not.
-    """
-    lost_by_user = [end.claim for end in ledger.ends if end.is_alarming]
-    # The files of a lost lockable claim are read anyway.
-    return [claim for claim in lost_by_user if not claim.is_lockable]
+def _choose_targets(ledger: Ledger, claims_of_all_machines: Sequence[Claim]) -> _ScanTargets:
+    lost_claims = [end.claim for end in ledger.ends if end.is_loss_of_explicit_claim]
+    is_merge_awaited = any(awaits_merge(claim) for claim in claims_of_all_machines)
+    return _ScanTargets(
+        files=Scope(lost=lost_claims, inherited=frozenset(ledger.inherited)),
+        all_clones=bool(lost_claims) or is_merge_awaited,
+    )
 
 
-def has_reported_files(claim: Claim) -> bool:
-    """Return true for a lockable claim whose holder has reported her changes, so that their merge can be found."""
+def awaits_merge(claim: Claim) -> bool:
+    """Return true if a change of a lockable file has taken the claim, and its holder has reported committed files."""
     return bool(claim.is_lockable and claim.report and claim.report.files)
