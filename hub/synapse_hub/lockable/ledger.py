@@ -1,4 +1,8 @@
-"""Store what a machine must remember of a project, because Git and the team's owner cannot tell it later."""
+"""Store what a machine must remember of a project, because Git and the team's owner cannot tell it later.
+
+The "owner" is the hub that grants the project's claims. A "pass" is one run of the worker that compares this machine's
+unmerged changes with those claims. Each pass updates the `Ledger`, by the rules in `ledger_updates`.
+"""
 
 import os
 import time
@@ -10,6 +14,7 @@ from msgspec.structs import replace
 
 from synapse_git.agents import agent_names
 from synapse_git.base import digests
+from synapse_git.base.claim_kinds import ClaimKind
 from synapse_git.base.versioned_files import Format
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.notices import EndCause
@@ -17,7 +22,12 @@ from synapse_hub.lockable.changes import ClaimPath, UnmergedChange
 
 FORMAT = Format(version=1, max_bytes=256 << 20)
 KEPT_S = 30 * 86_400
-"""For this long, a commit is searched for versions, and a committed version is remembered after it has gone."""
+"""How far back the package looks: older commits are not read, and older records of vanished changes are dropped."""
+
+type VersionId = str
+"""Identifies one change of a file, even after a rebase: a hunk of a text file, or else the whole file's blob."""
+type BlobId = str
+type GitPath = str
 
 
 class Made(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
@@ -27,68 +37,72 @@ class Made(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
         blob: the whole file at that time.
         bases: the long-lived branches that it may be meant for.
         fork: the merge base at that time.
-        builds_on: the versions and blobs in the history of HEAD since ``fork``.
+        builds_on: what the file has had in the history of HEAD since ``fork``.
         replaces: those of them that it has overwritten.
     """
 
     at: float
-    blob: str
+    blob: BlobId
     bases: tuple[str, ...]
     fork: str
-    builds_on: frozenset[str]
-    replaces: frozenset[str]
+    builds_on: frozenset[VersionId | BlobId]
+    replaces: frozenset[VersionId | BlobId]
     is_committed: bool = False
 
 
 class CloneLedger(msgspec.Struct):
-    """One clone, or one submodule of it. Paths are Git's.
+    """One clone, or one submodule of it.
 
     Attributes:
         repository: the common git dir of the outermost superproject.
         joined_at: the Unix time from which its changes count for the project.
-        made: the unmerged versions, by path.
+        made: the versions that were made here, and are not merged.
         written_by_agents: for each checkout's git dir, its untracked files that agents have written.
         changes: what it had when it was last read.
     """
 
     repository: str
     joined_at: float
-    made: dict[str, dict[str, Made]] = {}
-    written_by_agents: dict[str, set[str]] = {}
+    made: dict[GitPath, dict[VersionId, Made]] = {}
+    written_by_agents: dict[str, set[GitPath]] = {}
     changes: list[UnmergedChange] = []
 
 
 class ClaimEnd(msgspec.Struct, frozen=True):
-    """The part ``claim`` of a claim of this machine, which has ended ``at`` a Unix time.
+    """A claim of this machine has ended ``at`` a Unix time, either whole or for some of its paths.
 
-    ``versions`` are those that it protected, or None for all that the next pass finds. ``notice`` is the hub's message
-    to its holder, if the claim was lost.
+    Attributes:
+        claim: the claim, with only the paths that have ended.
+        versions: those that it protected. None comes from an earlier release, and stands for all that its files have.
+        notice: the hub's message to the holder, which exists only if she has not ended the claim herself.
     """
 
     claim: Claim
     at: float
     cause: EndCause
-    versions: dict[ClaimPath, frozenset[str]] | None
+    versions: dict[ClaimPath, frozenset[VersionId]] | None
     notice: str = ""
 
     @property
     def is_alarming(self) -> bool:
-        """Whether the user has lost a claim of her own. An agent reads its messages, and `run` reports its loss."""
-        return bool(self.notice) and self.claim.holder == agent_names.person() and not self.claim.process
+        """Whether the user needs an alert. An agent reads its messages, and `synapse-git run` reports its own loss."""
+        was_lost = bool(self.notice)
+        belongs_to_run = bool(self.claim.process)
+        return was_lost and self.claim.holder == agent_names.person() and not belongs_to_run
 
     @property
     def is_loss_of_explicit_claim(self) -> bool:
-        """Whether the user has lost a claim that she has asked for, and that no change of a lockable file has taken."""
-        return self.is_alarming and not self.claim.is_lockable
+        """Whether the user has lost a claim that she has made with `synapse-git claim`."""
+        return self.is_alarming and self.claim.kind is not ClaimKind.LOCKABLE
 
 
 class Replaced(msgspec.Struct, frozen=True):
     """The ``versions`` of a file that were overwritten by a merge ``at`` a Unix time.
 
-    ``unreported_base`` is the branch that has received the merge, until the team's owner knows these versions.
+    ``unreported_base`` is the branch that has received the merge, or '' once the owner knows these versions.
     """
 
-    versions: frozenset[str] = frozenset()
+    versions: frozenset[VersionId] = frozenset()
     at: float = 0.0
     unreported_base: str = ""
 
@@ -99,26 +113,35 @@ class Ledger(msgspec.Struct):
     Attributes:
         clones: by the id of the repository, followed by the path of a submodule's git dir in it.
         claims: this machine's claims as the owner last had them, with their times by the wall clock.
-        protected: the versions of each file under those claims.
+        protected: the versions of each file under those claims. They are copied into a `ClaimEnd` when a claim ends.
+        ends: the ended claims, for as long as one keeps a version from being claimed again, or raises an alert.
         seq: the journal's event up to which the hub's messages about those claims were read.
-        merged: the held files of which a version has been merged.
-        inherited: the files that were claimed or waiting when the ledger was begun. Any change of them counts.
+        replaced: the versions that need no claim any more, although their own commits were never merged.
+        merged: the claimed files of which a version has been merged. Their claim ends as merged, and not as given up.
+        inherited: the files that were claimed before any pass saw their change, as before an upgrade. Even an old or
+            untracked change keeps them claimed.
     """
 
     clones: dict[str, CloneLedger] = {}
     claims: list[Claim] = []
-    protected: dict[ClaimPath, frozenset[str]] = {}
+    protected: dict[ClaimPath, frozenset[VersionId]] = {}
     ends: list[ClaimEnd] = []
     seq: int = 0
     replaced: dict[ClaimPath, Replaced] = {}
     merged: set[ClaimPath] = set()
     inherited: set[ClaimPath] = set()
 
-    def note_replaced(self, path: ClaimPath, versions: Collection[str], unreported_base: str = "") -> None:
+    def note_replaced(self, path: ClaimPath, versions: Collection[VersionId], unreported_base: str = "") -> None:
+        """Add replaced versions of a file. Only if one of them is new does the owner have to be told again."""
         earlier = self.replaced.get(path, Replaced())
         if not earlier.versions.issuperset(versions):
             base = unreported_base or earlier.unreported_base
             self.replaced[path] = Replaced(earlier.versions.union(versions), time.time(), base)
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether it has nothing to remember. ``seq`` alone does not count."""
+        return replace(self, seq=0) == Ledger()
 
 
 def load(state: str, namespace: str) -> Ledger:
@@ -129,8 +152,9 @@ def load(state: str, namespace: str) -> Ledger:
 def store(state: str, namespace: str, ledger: Ledger) -> bool:
     """Write a project's ledger, or remove an empty one. Return false if the caller should try again later."""
     path = _path(state, namespace)
-    if replace(ledger, seq=0) == Ledger():
-        return not os.path.exists(path) or FORMAT.store(path, None)
+    if ledger.is_empty:
+        # Storing None deletes the file.
+        return FORMAT.store(path, None) if os.path.exists(path) else True
     with suppress(OSError):
         os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
     return FORMAT.store(path, ledger)
