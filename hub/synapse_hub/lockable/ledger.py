@@ -37,8 +37,8 @@ class Made(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
         blob: the whole file at that time.
         bases: the long-lived branches that it may be meant for.
         fork: the merge base at that time.
-        builds_on: what the file has had in the history of HEAD since ``fork``.
-        replaces: those of them that it has overwritten.
+        builds_on: the file's versions and blobs in the commits from ``fork`` to HEAD.
+        replaces: the part of ``builds_on`` that the saved file no longer has.
     """
 
     at: float
@@ -73,7 +73,7 @@ class ClaimEnd(msgspec.Struct, frozen=True):
 
     Attributes:
         claim: the claim, with only the paths that have ended.
-        versions: those that it protected. None comes from an earlier release, and stands for all that its files have.
+        versions: those that it protected. `migrations` does not know them, and gives ``None`` for all that exist.
         notice: the hub's message to the holder, which exists only if she has not ended the claim herself.
     """
 
@@ -85,7 +85,7 @@ class ClaimEnd(msgspec.Struct, frozen=True):
 
     @property
     def is_alarming(self) -> bool:
-        """Whether the user needs an alert. An agent reads its messages, and `synapse-git run` reports its own loss."""
+        """Whether the user has lost a claim of her own. Agents and `synapse-git run` hear of a loss in other ways."""
         was_lost = bool(self.notice)
         belongs_to_run = bool(self.claim.process)
         return was_lost and self.claim.holder == agent_names.person() and not belongs_to_run
@@ -111,11 +111,11 @@ class Ledger(msgspec.Struct):
     """One project.
 
     Attributes:
-        clones: by the id of the repository, followed by the path of a submodule's git dir in it.
+        clones: by `finding.clone_key`, which stays the same when a clone's folder is moved.
         claims: this machine's claims as the owner last had them, with their times by the wall clock.
         protected: the versions of each file under those claims. They are copied into a `ClaimEnd` when a claim ends.
-        ends: the ended claims, for as long as one keeps a version from being claimed again, or raises an alert.
-        seq: the journal's event up to which the hub's messages about those claims were read.
+        ends: the ended claims. They keep a released version from being claimed again, and raise the alerts of a loss.
+        seq: the number of the hub's last event that was searched for messages about ended claims.
         replaced: the versions that need no claim any more, although their own commits were never merged.
         merged: the claimed files of which a version has been merged. Their claim ends as merged, and not as given up.
         inherited: the files that were claimed before any pass saw their change, as before an upgrade. Even an old or
@@ -132,7 +132,7 @@ class Ledger(msgspec.Struct):
     inherited: set[ClaimPath] = set()
 
     def note_replaced(self, path: ClaimPath, versions: Collection[VersionId], unreported_base: str = "") -> None:
-        """Add replaced versions of a file. Only if one of them is new does the owner have to be told again."""
+        """Add replaced versions of a file. Leave out ``unreported_base`` for versions that come from the owner."""
         earlier = self.replaced.get(path, Replaced())
         if not earlier.versions.issuperset(versions):
             base = unreported_base or earlier.unreported_base
