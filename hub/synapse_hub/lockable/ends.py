@@ -19,7 +19,7 @@ from synapse_hub.core.claim import Claim
 from synapse_hub.core.events import MessageSent
 from synapse_hub.core.notices import EndCause
 from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath, listed_paths
-from synapse_hub.lockable.ledger import ClaimEnd
+from synapse_hub.lockable.ledger import ClaimEnd, Ledger
 from synapse_hub.service.team.claim_records import narrowed, paths_of
 
 type VersionsByPath = Mapping[ClaimPath, frozenset[str]]
@@ -29,7 +29,7 @@ _LATE_S = 60.0
 # A claim that somebody has typed passes its files on to a lockable claim, unless it ends in one of these ways.
 _ENDS_ANY_CLAIM = (EndCause.FORCED, EndCause.MERGED)
 _ENDS_LOCKABLE_CLAIM = (*_ENDS_ANY_CLAIM, EndCause.RELEASED, EndCause.EXPIRED)
-# `between` can only guess these causes, so a message may correct them.
+# `since` can only guess these causes, so a message may correct them.
 _GUESSED_CAUSES = (EndCause.UNKNOWN, EndCause.EXPIRED)
 # If several messages are about one claim, the first of these causes counts.
 _CAUSES_BY_PRIORITY = (EndCause.FORCED, EndCause.EXPIRED, EndCause.MERGED, EndCause.FORGOTTEN)
@@ -40,16 +40,17 @@ def of_part(part: Claim, cause: EndCause, protected: VersionsByPath, now: float)
     return ClaimEnd(replace(part, report=None, checkpoint=None), now, cause, _versions_under(part, protected))
 
 
-def between(before: Iterable[Claim], after: Iterable[Claim], protected: VersionsByPath, now: float) -> list[ClaimEnd]:
-    """Return the parts of the claims ``before`` that the claims ``after`` lack."""
-    kept = {claim.key: paths_of(claim) for claim in after}
+def since(ledger: Ledger, present: Iterable[Claim], now: float) -> list[ClaimEnd]:
+    """Return the parts of the ledger's claims that the ``present`` claims lack."""
+    kept = {claim.key: paths_of(claim) for claim in present}
     ends = []
-    for claim in before:
+    for claim in ledger.claims:
         lost_paths = paths_of(claim) - kept.get(claim.key, set())
         if part := narrowed(claim, lost_paths):
             has_run_out = claim.is_lockable and claim.lease_expires_at < now + _LATE_S
             cause = EndCause.EXPIRED if has_run_out else EndCause.UNKNOWN
-            ends.append(of_part(part, cause, protected, now))
+            end = of_part(part, cause, ledger.protected, now)
+            ends.append(replace(end, reported=_versions_under(part, ledger.reported)))
     return ends
 
 
@@ -65,10 +66,12 @@ def _with_cause(end: ClaimEnd, messages: Iterable[MessageSent]) -> ClaimEnd:
     to_holder = [message for message in messages if message.to == end.claim.holder]
     by_cause = {notices.cause_of_end(message, end.claim): message for message in to_holder}
     for cause in _CAUSES_BY_PRIORITY:
-        if cause in by_cause:
-            # A notice raises an alert, and a merge is no loss.
-            notice = "" if cause is EndCause.MERGED else by_cause[cause].body
-            return replace(end, cause=cause, notice=notice)
+        if cause not in by_cause:
+            continue
+        if cause is EndCause.MERGED:
+            # A colleague has proved the merge from the report. A save that the owner had not heard of yet is new work.
+            return replace(end, cause=cause, versions=end.reported)
+        return replace(end, cause=cause, notice=by_cause[cause].body)
     return end
 
 

@@ -84,6 +84,17 @@ def note_protected(ledger: Ledger, own: Sequence[Claim], existing: VersionsOfFil
     ledger.protected = protected
 
 
+def note_reported(ledger: Ledger, own: Sequence[Claim], changes: Iterable[UnmergedChange]) -> None:
+    """Store the versions of those ``changes`` whose merge a colleague can prove from the reports of ``own`` claims."""
+    files_to_merge = {file.version for claim in own if claim.report for file in claim.report.files}
+    ledger.reported = {}
+    for change in changes:
+        if change.file.version in files_to_merge:
+            # The earlier commits of its branch are merged with it.
+            with_earlier = change.versions | change.made_on
+            ledger.reported[change.path] = ledger.reported.get(change.path, frozenset()) | with_earlier
+
+
 def _held_paths(claims: Iterable[Claim]) -> set[ClaimPath]:
     """Return the files of the lockable ``claims``."""
     return {*listed_paths(claim) for claim in claims if claim.is_lockable}

@@ -49,7 +49,7 @@ def _as_stored(claim: Claim, clock_ahead_s: float) -> Claim:
 
 def _record_ends(ledger: Ledger, present: list[Claim], fetched: OwnersWord) -> None:
     """Add an end for each part of a stored claim that is not ``present``. Then store the present claims."""
-    vanished = ends.between(ledger.claims, present, ledger.protected, time.time())
+    vanished = ends.since(ledger, present, time.time())
     ledger.ends = ends.explained([*ledger.ends, *vanished], fetched.messages)
     ledger.claims = present
     # The messages up to this event of the hub are now read.

@@ -51,6 +51,7 @@ def prepare(state: ProjectState, word: OwnersWord, facts: PlanFacts) -> None:
         # While the owner is out of contact, the claims may have ended. A new version then does not count as protected.
         if word.is_current:
             ledger_updates.note_protected(state.ledger, present.claims, versions)
+            ledger_updates.note_reported(state.ledger, present.claims, changes)
 
         # Other threads read `known` without the lock, so it gets copies of the ledger's fields.
         state.known = ProjectClaims(
