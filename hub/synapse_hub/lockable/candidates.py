@@ -62,6 +62,19 @@ class ChangeBuilder:
                 changes.append(self._build(candidate, own, self._lineage(candidate)))
         return changes
 
+    def merged_paths(self, candidates: Sequence[ChangeCandidate]) -> set[str]:
+        """Return the paths of which each candidate has versions, and the base has received all of them."""
+        compare = self._compare
+        compare.load(compare.net(one.start, one.file) for one in candidates)
+        compare.load_received(MergeQuestion.since_fork(one.start, one.file.path) for one in candidates)
+        not_merged = {candidate.file.path for candidate in candidates if not self._is_merged(candidate)}
+        return {candidate.file.path for candidate in candidates} - not_merged
+
+    def _is_merged(self, candidate: ChangeCandidate) -> bool:
+        start, file, compare = candidate.start, candidate.file, self._compare
+        versions = compare.versions(compare.net(start, file))
+        return bool(versions) and not compare.unmerged(versions, file.oid, MergeQuestion.since_fork(start, file.path))
+
     def announced(self, in_head: ChangeCandidate, uncommitted: Iterable[UnmergedChange], at: float) -> UnmergedChange:
         """Return the change that an edit would make ``at`` a Unix time, in a checkout with ``uncommitted`` changes."""
         made_on = self._lineage(in_head)

@@ -64,6 +64,7 @@ class CloneCheckouts:
         self._open_checkout = open_checkout
         self._edits: dict[str, Edits] = {}
         self._cached: dict[str, _CachedChanges] = {}
+        self._merged_paths: dict[str, set[str]] = {}
 
     @property
     def opened_git_dirs(self) -> Collection[str]:
@@ -78,6 +79,11 @@ class CloneCheckouts:
         if git_dir in self._cached:
             return self._cached[git_dir].changes
         return [one for one in self._ledger.changes if one.place.git_dir == git_dir and not one.place.is_committed]
+
+    def has_only_merged_versions(self, root: str, path: str) -> bool:
+        """Return true if a file differs from HEAD, but the base has had its change, as after ``git reset --soft``."""
+        with_path = [edits for git_dir, edits in self._edits.items() if path in self._merged_paths.get(git_dir, ())]
+        return any(edits.here.root == os.path.realpath(root) for edits in with_path)
 
     def place(self, clone_refs: CloneRefs, where: Where, tip: RefTip, start: BasedCommit) -> ClonePlace:
         """Describe a place. It is assigned to the checkout that has ``tip``, or else to ``here``."""
@@ -169,6 +175,7 @@ class CloneCheckouts:
         """Add the versions of a checkout's changed ``files`` to the ledger, and return their changes."""
         observed = self._select(git_dir, {one.file.path for one in files})
         files = [one for one in files if one.file.path in observed]
+        self._merged_paths.pop(git_dir, None)
         if not files:
             return []
         head, start = clone_refs.heads[git_dir], self.starts[git_dir]
@@ -182,7 +189,12 @@ class CloneCheckouts:
             candidates.append(ChangeCandidate(start, one.file, place, observed[one.file.path], follows))
         with made.compare.reading_from_disk(_unstored_blobs(on_disk.root, files)):
             made.learn([save for save in saves if self._observed.counts(save)])
-            return ChangeBuilder(self._here, made).changes(candidates)
+            builder = ChangeBuilder(self._here, made)
+            changes = builder.changes(candidates)
+            changed = {change.file.version.path for change in changes}
+            unchanged = [candidate for candidate in candidates if candidate.file.path not in changed]
+            self._merged_paths[git_dir] = builder.merged_paths(unchanged)
+            return changes
 
 
 def unseen(change: UnmergedChange) -> UnmergedChange:

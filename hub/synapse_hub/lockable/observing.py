@@ -86,6 +86,10 @@ class Clone:
         start = self._checkouts.starts.get(os.path.realpath(here.git_dir))
         return start.base if start else None
 
+    def has_only_merged_versions(self, root: str, path: str) -> bool:
+        """See `CloneCheckouts.has_only_merged_versions`."""
+        return self._checkouts.has_only_merged_versions(root, path)
+
     def has_moved(self) -> bool:
         """Return true if a ref has moved since the last pass."""
         return self._in_commits_stamp != self._stamp()

@@ -144,7 +144,9 @@ class ProjectReconciler:
         has_colleagues = any(machine_of(claim.holder) for claim in word.claims)
         if not has_colleagues and not self._state.ledger.ends:
             return []
-        return self._around.users_files(self._state.repositories())
+        files = self._around.users_files(self._state.repositories())
+        clones = self._state.clones.by_key.values()
+        return [one for one in files if not any(clone.has_only_merged_versions(one.root, one.file) for clone in clones)]
 
     # ---- plan and apply ----
 

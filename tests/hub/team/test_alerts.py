@@ -159,6 +159,21 @@ def test_the_alert_about_a_lost_file_returns_after_an_undone_save_but_not_after_
             assert ana.synapse("check", "src/a.py").code == 0
 
 
+def test_a_merged_version_that_a_reset_has_made_uncommitted_raises_no_alert(box, tmp_path):
+    with two_people(box, tmp_path, lockable="*.py") as (ana, bob):
+        bob.sh("git switch -qc work; echo mine >>src/a.py; git commit -qam mine; git push -qu origin HEAD")
+        script = "cd first; git fetch -q; git merge -q --squash origin/work; git commit -qm squashed; git push -q"
+        box.done("sh", "-ec", script)
+        bob.sh("git fetch -q")
+        settle(bob, ana)
+        ana.sh("git pull -q; echo hers >>src/a.py")
+        settle(ana, bob)
+        bob.sh("git reset -q --soft HEAD^")
+        assert not bob.alerts()
+        bob.sh("echo more >>src/a.py")
+        assert any("claimed by ana/" in alert["text"] for alert in bob.alerts())
+
+
 def test_of_lockable_files_only_one_that_is_forced_away_alerts(box, tmp_path):
     """The other two are merged one after the other, while Bob's hub is off."""
     with two_people(box, tmp_path, lockable="*.py") as (ana, bob):
