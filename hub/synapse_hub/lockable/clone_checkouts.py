@@ -13,7 +13,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from synapse_git.base.errors import SynapseError
-from synapse_git.repo import checkout, operations, temporary_worktrees
+from synapse_git.repo import checkout, operations, refs, temporary_worktrees
 from synapse_git.repo.blob_patches import SavedFile
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.lockable.branches import CloneRefs, RefTip
@@ -155,6 +155,9 @@ class CloneCheckouts:
             untracked = self._observed.untracked(git_dir)
             files = edits.read(lambda paths: set(self._select(git_dir, paths)), untracked, known_blobs)
             stamp = edits.stamp()
+            # The ledger would otherwise record these files as made on the commit that HEAD had when the pass began.
+            if refs.head(git_dir) != self.starts[git_dir].commit:
+                return _ReadAttempt(kept=last)
         except GitIsWriting:
             return _ReadAttempt(kept=last)
         except (SynapseError, OSError) as error:
