@@ -84,23 +84,19 @@ def _quick_hubs() -> Iterator[set[int]]:
 
 
 @pytest.fixture(scope="module", autouse=True)
-def _used_folders(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Path]]:
-    """Empty the listed folders after a file's last test, if they are in memory. Those of a whole run would fill it.
+def _memory_is_freed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    """Empty the folders of a file's tests and fixtures after its last test. Those of a whole run would fill the memory.
 
-    The folders themselves stay, so that pytest does not give a later test the same path.
+    pytest numbers each folder that it makes, so a folder for the whole session needs a name without a number. The empty
+    folders stay, so that no later test gets the same path.
     """
-    folders: list[Path] = []
-    yield folders
-    if tmp_path_factory.getbasetemp().is_relative_to(_MEMORY):
-        for folder in folders:
+    base = tmp_path_factory.getbasetemp()
+    earlier = set(base.glob("*[0-9]"))
+    yield
+    if base.is_relative_to(_MEMORY):
+        for folder in set(base.glob("*[0-9]")) - earlier:
             shutil.rmtree(folder, ignore_errors=True)
             folder.mkdir(exist_ok=True)
-
-
-@pytest.fixture
-def tmp_path(tmp_path: Path, _used_folders: list[Path]) -> Path:
-    _used_folders.append(tmp_path)
-    return tmp_path
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -198,7 +194,7 @@ def chromium(tmp_path_factory: pytest.TempPathFactory) -> Iterator[browser.Brows
     """One browser for all tests of this process."""
     if not browser.PROGRAM:
         pytest.skip("there is no Chromium on PATH to look at the page with")
-    with browser.started(tmp_path_factory.mktemp("browser")) as started:
+    with browser.started(tmp_path_factory.mktemp("browser", numbered=False)) as started:
         yield started
 
 

@@ -8,5 +8,5 @@ from tests.support import gitea
 @pytest.fixture(scope="session")
 def forge(tmp_path_factory):
     assert not gitea.MISSING, gitea.MISSING
-    with gitea.started(tmp_path_factory.mktemp("gitea")) as server:
+    with gitea.started(tmp_path_factory.mktemp("gitea", numbered=False)) as server:
         yield server
