@@ -13,7 +13,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from synapse_git.base.errors import SynapseError
-from synapse_git.repo import checkout, operations, refs, temporary_worktrees
+from synapse_git.repo import checkout, operations, temporary_worktrees
 from synapse_git.repo.blob_patches import SavedFile
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.lockable.branches import CloneRefs, RefTip
@@ -43,6 +43,10 @@ class _ReadAttempt(NamedTuple):
     files: Sequence[UncommittedFile] = ()
     stamp: object = None
     kept: Sequence[UnmergedChange] = ()
+
+    @property
+    def is_successful(self) -> bool:
+        return self.stamp is not None
 
 
 class CloneCheckouts:
@@ -116,13 +120,20 @@ class CloneCheckouts:
         self.unreadable = self.unreadable & self.starts.keys()
         self._edits = {git_dir: edits for git_dir, edits in self._edits.items() if git_dir in self.starts}
 
-    def read(self, clone_refs: CloneRefs, made: MadeVersions, hints: Hints) -> None:
-        """Bring `changes` up to date, and add new versions to the ledger. Raises: SynapseError, OSError."""
+    def read(
+        self, clone_refs: CloneRefs, made: MadeVersions, hints: Hints, have_refs_moved: Callable[[], bool]
+    ) -> None:
+        """Bring `changes` up to date, and add new versions to the ledger. Raises: SynapseError, OSError.
+
+        ``have_refs_moved`` tells whether ``clone_refs`` is out of date. If so, a checkout keeps its last changes.
+        """
         for git_dir in clone_refs.heads:
             if git_dir in self.starts:
-                self._read_one(git_dir, clone_refs, made, hints)
+                self._read_one(git_dir, clone_refs, made, hints, have_refs_moved)
 
-    def _read_one(self, git_dir: str, clone_refs: CloneRefs, made: MadeVersions, hints: Hints) -> None:
+    def _read_one(
+        self, git_dir: str, clone_refs: CloneRefs, made: MadeVersions, hints: Hints, have_refs_moved: Callable[[], bool]
+    ) -> None:
         root = os.path.realpath(checkout.work_tree(git_dir, os.environ))
         last = self.changes_in(git_dir)
         # `work_tree` falls back to the git dir.
@@ -138,6 +149,12 @@ class CloneCheckouts:
         # Drop the stamp, so that the next pass tries again if an error is raised below.
         self._cached[git_dir] = _CachedChanges(last)
         attempt = self._try_to_read(git_dir, root, hints, last)
+        # The ledger must not learn a file against old refs. After a switch, a save would seem to build on the wrong
+        # commit. After a fetch, a copy of a colleague's version would seem to be made here.
+        if attempt.is_successful and have_refs_moved():
+            attempt = _ReadAttempt(kept=last)
+        if attempt.is_successful:
+            self._merged_paths.pop(git_dir, None)
         being_committed = [UncommittedFile(file, time.time()) for file in hints.committing.get(git_dir, ())]
         changes = self._changes_of([*attempt.files, *being_committed], git_dir, clone_refs, made)
         without_duplicates = list(dict.fromkeys([*changes, *attempt.kept]))
@@ -155,9 +172,6 @@ class CloneCheckouts:
             untracked = self._observed.untracked(git_dir)
             files = edits.read(lambda paths: set(self._select(git_dir, paths)), untracked, known_blobs)
             stamp = edits.stamp()
-            # The ledger would otherwise record these files as made on the commit that HEAD had when the pass began.
-            if refs.head(git_dir) != self.starts[git_dir].commit:
-                return _ReadAttempt(kept=last)
         except GitIsWriting:
             return _ReadAttempt(kept=last)
         except (SynapseError, OSError) as error:
@@ -178,7 +192,6 @@ class CloneCheckouts:
         """Add the versions of a checkout's changed ``files`` to the ledger, and return their changes."""
         observed = self._select(git_dir, {one.file.path for one in files})
         files = [one for one in files if one.file.path in observed]
-        self._merged_paths.pop(git_dir, None)
         if not files:
             return []
         head, start = clone_refs.heads[git_dir], self.starts[git_dir]

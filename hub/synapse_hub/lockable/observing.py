@@ -178,7 +178,7 @@ class Clone:
             # change only if the ledger knows its version.
             if reads_commits:
                 self._commits.learn_versions(self.refs, made)
-            self._checkouts.read(self.refs, made, hints)
+            self._checkouts.read(self.refs, made, hints, have_refs_moved=lambda: self._stamp() != stamp)
             if reads_commits:
                 self._in_commits = self._commits.read_stashes_and_branches(self.refs, made)
                 self._in_commits_stamp = stamp

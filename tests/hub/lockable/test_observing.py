@@ -2,6 +2,8 @@
 
 import os
 
+import pytest
+
 from synapse_git.repo import checkout
 from synapse_hub.lockable import clones
 from synapse_hub.lockable.edits import Edits
@@ -17,21 +19,36 @@ git reflog expire --expire=all --all
 """
 
 
-def test_a_save_builds_on_the_branch_that_was_checked_out_in_the_middle_of_a_pass(box, monkeypatch):
+@pytest.fixture
+def interrupted_pass(box, monkeypatch):
+    """Return a function that runs a pass, with a script between its reading of the refs and of the checkout."""
     box.cwd = box.init()
     box.done("sh", "-ec", COLLEAGUES_BRANCH)
     ask_git = Edits.ask_git
 
-    def switch_and_save_first(edits, saved):
-        monkeypatch.setattr(Edits, "ask_git", ask_git)
-        box.done("sh", "-ec", "git switch -q hers; echo mine >boat.png")
-        ask_git(edits, saved)
-
     def open_checkout(root):
         return checkout.find(root, box.env)
 
-    monkeypatch.setattr(Edits, "ask_git", switch_and_save_first)
-    ledger = CloneLedger(os.path.realpath(box.cwd / ".git"), joined_at=0.0)
-    clones._observe(Clone(open_checkout(str(box.cwd)), ledger, open_checkout), Hints(is_thorough=True), Scope())
-    (change,) = ledger.changes
+    def run(script):
+        def run_script_first(edits, saved):
+            monkeypatch.setattr(Edits, "ask_git", ask_git)
+            box.done("sh", "-ec", script)
+            ask_git(edits, saved)
+
+        monkeypatch.setattr(Edits, "ask_git", run_script_first)
+        ledger = CloneLedger(os.path.realpath(box.cwd / ".git"), joined_at=0.0)
+        clones._observe(Clone(open_checkout(str(box.cwd)), ledger, open_checkout), Hints(is_thorough=True), Scope())
+        return ledger.changes
+
+    return run
+
+
+def test_a_save_builds_on_the_branch_that_was_checked_out_in_the_middle_of_a_pass(box, interrupted_pass):
+    (change,) = interrupted_pass("git switch -q hers; echo mine >boat.png")
     assert box.done("git", "rev-parse", "hers:boat.png").strip() in change.made_on
+
+
+def test_a_version_that_was_fetched_and_copied_in_the_middle_of_a_pass_was_not_made_here(box, interrupted_pass):
+    box.done("sh", "-ec", "git clone -q --bare . ../hers.git; git branch -qD hers")
+    fetch = "git fetch -q ../hers.git hers:refs/remotes/origin/hers"
+    assert not interrupted_pass(f"{fetch}; git restore --source origin/hers boat.png")

@@ -170,7 +170,9 @@ def test_a_merged_version_that_a_reset_has_made_uncommitted_raises_no_alert(box,
         settle(ana, bob)
         bob.sh("git reset -q --soft HEAD^")
         assert not bob.alerts()
-        bob.sh("echo more >>src/a.py")
+        bob.sh("touch .git/index.lock src/a.py")
+        assert not bob.alerts(), "a checkout that Git is writing to stays as it was"
+        bob.sh("rm .git/index.lock; echo more >>src/a.py")
         assert any("claimed by ana/" in alert["text"] for alert in bob.alerts())
 
 
