@@ -16,7 +16,7 @@ from synapse_git.protocol.alerts import Alert, AlertCause, SetAsideCommand
 from synapse_hub.core.claim import Claim
 from synapse_hub.lockable import ends
 from synapse_hub.lockable.changes import ChangesByPath, ClaimPath, ClaimsByPath, ClonePlace, UnmergedChange, Where
-from synapse_hub.lockable.known_claims import ProjectClaims
+from synapse_hub.lockable.known_claims import ProjectClaims, is_colleagues
 
 
 class FileAtRisk(NamedTuple):
@@ -176,7 +176,9 @@ def _held_alert(file: FileAtRisk, changes: Sequence[UnmergedChange], holder: str
 
 def _lost(changed: Sequence[FileAtRisk], known: ProjectClaims) -> Iterator[Alert]:
     """Yield an alert for each file whose claim was lost, and that is not claimed again. The latest loss comes first."""
-    present_claims = ClaimsByPath(known.own)
+    # A file that a colleague has taken over from this machine is not lost either.
+    taken_over = [part for claim in known.claims for part in claim.earlier if not is_colleagues(part)]
+    present_claims = ClaimsByPath([*known.own, *taken_over])
     # The files that she has claimed again after a loss, and has then released or merged.
     settled_since = set[ClaimPath]()
     for end in reversed(known.ends):

@@ -4,7 +4,7 @@ Ana releases a picture that she has changed, or a colleague forces it away. Her 
 would claim it again. The ledger therefore keeps a `ClaimEnd` with the versions that the claim protected, which are then
 "silenced". If no cause is known, as when the team's owner has lost its journal, the file is claimed again.
 
-`of_part` and `between` create ends, `explained` finds their causes, and `still_relevant` prunes them.
+`of_part` and `since` create ends, `explained` finds their causes, and `still_relevant` prunes them.
 
 This module does no I/O. Times are in Unix seconds.
 """
@@ -13,7 +13,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from synapse_git.base.repo_paths import ROOT
+from synapse_git.base.repo_paths import ROOT, paths_to_wire
 from synapse_hub.core import notices
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.events import MessageSent
@@ -35,12 +35,20 @@ _GUESSED_CAUSES = (EndCause.UNKNOWN, EndCause.EXPIRED)
 _CAUSES_BY_PRIORITY = (EndCause.FORCED, EndCause.EXPIRED, EndCause.MERGED, EndCause.FORGOTTEN)
 
 
-def of_part(part: Claim, cause: EndCause, protected: VersionsByPath, now: float) -> ClaimEnd:
-    """Describe the end of a claim, or of a part of it. ``protected`` has the versions of all files."""
-    return ClaimEnd(replace(part, report=None, checkpoint=None), now, cause, _versions_under(part, protected))
+def of_part(part: Claim, cause: EndCause, protected: VersionsByPath, own: Iterable[Claim], now: float) -> ClaimEnd:
+    """Describe the end of a claim, or of a part of it.
+
+    ``protected`` has the versions of all files, and ``own`` this machine's claims.
+    """
+    versions = _versions_under(part, protected)
+    if not part.is_lockable:
+        # A typed claim may stand beside a lockable claim of the same file. Its end leaves that claim as it is.
+        lockable = ClaimsByPath(claim for claim in own if claim.is_lockable)
+        versions = {path: of_path for path, of_path in versions.items() if not _covers(lockable, path)}
+    return ClaimEnd(replace(part, report=None, checkpoint=None), now, cause, versions)
 
 
-def since(ledger: Ledger, present: Iterable[Claim], now: float) -> list[ClaimEnd]:
+def since(ledger: Ledger, present: Sequence[Claim], now: float) -> list[ClaimEnd]:
     """Return the parts of the ledger's claims that the ``present`` claims lack."""
     kept = {claim.key: paths_of(claim) for claim in present}
     ends = []
@@ -49,8 +57,9 @@ def since(ledger: Ledger, present: Iterable[Claim], now: float) -> list[ClaimEnd
         if part := narrowed(claim, lost_paths):
             has_run_out = claim.is_lockable and claim.lease_expires_at < now + _LATE_S
             cause = EndCause.EXPIRED if has_run_out else EndCause.UNKNOWN
-            end = of_part(part, cause, ledger.protected, now)
-            ends.append(replace(end, reported=_versions_under(part, ledger.reported)))
+            end = of_part(part, cause, ledger.protected, present, now)
+            reported = {path: ledger.reported[path] for path in end.versions or () if path in ledger.reported}
+            ends.append(replace(end, reported=reported))
     return ends
 
 
@@ -120,15 +129,12 @@ def _part_claimed_again(end: ClaimEnd, own: Sequence[Claim], existing: VersionsB
 
     If the newer version is undone, the ended ones must not keep the new claim alive, and the end's alert comes back.
     """
-    # A typed claim may have stood beside a lockable claim of the same file. Its end leaves that claim as it is.
-    if not end.claim.is_lockable:
-        return None
     newer_claims = ClaimsByPath(claim for claim in own if claim.is_lockable and not _is_same_grant(claim, end))
     surviving = _still_existing(silenced([end]), existing)
     claimed_again = {path: versions for path, versions in surviving.items() if _covers(newer_claims, path)}
-    part = narrowed(end.claim, set(claimed_again))
-    if not part:
+    if not claimed_again:
         return None
+    part = replace(end.claim, paths=tuple(paths_to_wire(sorted(claimed_again))))
     return replace(end, claim=part, versions=claimed_again)
 
 

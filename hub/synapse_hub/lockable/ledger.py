@@ -75,7 +75,8 @@ class ClaimEnd(msgspec.Struct, frozen=True):
         claim: the claim, with only the paths that have ended.
         versions: those that it protected. `migrations` does not know them, and gives ``None`` for all that exist.
         notice: the hub's message to the holder, which exists only if she has not ended the claim herself.
-        reported: those ``versions`` that the claim's report named for the merge. A merge ends no others.
+        reported: the versions that the claim's report named for the merge, with all that they include. A merge ends
+            no others.
     """
 
     claim: Claim
@@ -116,7 +117,7 @@ class Ledger(msgspec.Struct):
         clones: by `finding.clone_key`, which stays the same when a clone's folder is moved.
         claims: this machine's claims as the owner last had them, with their times by the wall clock.
         protected: the versions of each file under those claims. They are copied into a `ClaimEnd` when a claim ends.
-        reported: those of the ``protected`` versions that the claims' reports name for the merge.
+        reported: the versions that the claims' reports name for the merge, with all that they include.
         ends: the ended claims. They keep a released version from being claimed again, and raise the alerts of a loss.
         seq: the number of the hub's last event that was searched for messages about ended claims.
         replaced: the versions that need no claim any more, although their own commits were never merged.

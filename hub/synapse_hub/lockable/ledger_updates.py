@@ -90,8 +90,8 @@ def note_reported(ledger: Ledger, own: Sequence[Claim], changes: Iterable[Unmerg
     ledger.reported = {}
     for change in changes:
         if change.file.version in files_to_merge:
-            # The earlier commits of its branch are merged with it.
-            with_earlier = change.versions | change.made_on
+            # The earlier commits of its branch are merged with it, and so is a rival that it has won against.
+            with_earlier = change.includes | change.versions
             ledger.reported[change.path] = ledger.reported.get(change.path, frozenset()) | with_earlier
 
 

@@ -70,7 +70,7 @@ class ProjectState:
         """Remember that this machine is ending a claim, or a part of one, which no pass should take again."""
         with self.lock:
             existing = versions_of(self.clones.changes())
-            self.ledger.ends.append(ends.of_part(part, cause, existing, time.time()))
+            self.ledger.ends.append(ends.of_part(part, cause, existing, self.known.own, time.time()))
 
     def save(self) -> None:
         """Write the ledger if it has changed."""
