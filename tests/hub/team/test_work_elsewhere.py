@@ -35,7 +35,8 @@ def test_a_claim_names_a_colleagues_newer_version_until_it_is_merged(team):
         return claimed.err
 
     newer = "branch blue on a has a newer version of art/Logo.png"
-    until(lambda: newer in notes("art/Logo.png"), REPORTED_S)
+    # The first outline may be from before the push.
+    until(lambda: f"{newer}. Wait for its merge" in notes("art/Logo.png"), REPORTED_S)
     assert f"{newer}. Wait for its merge" in notes("art", "src")
     assert "newer" not in notes("art/other.png", "src")
     b.done("git", "pull", "-q", "--ff-only", "origin", "blue")
