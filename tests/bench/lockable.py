@@ -20,14 +20,13 @@ from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
-from synapse_git.client import hub_client
 from tests.bench.measure import Action, Row, hub_processor_s, process, report
 from tests.hub.team.hosts import Host, join, start_team
 from tests.simulated_agent.agent import SimulatedAgent
-from tests.simulated_agent.routes import InstalledHooks
+from tests.simulated_agent.routes import OwnProcess, close_all
 from tests.support.box import Box
 from tests.support.releases import RELEASES, Installation
-from tests.support.waiting import settle, until
+from tests.support.waiting import until
 
 ROUNDS = int(os.environ.get("ROUNDS", "5"))
 PULLED_FILES = 3000
@@ -141,7 +140,7 @@ def _median(costs: list[Cost]) -> Cost:
 
 def _edit_and_commit(member: Member, paths: list[str]) -> Action:
     """Start an agent's session. Return an action in which that agent changes another file, and commits it."""
-    agent, remaining = SimulatedAgent.started(member, route=InstalledHooks), iter(paths)
+    agent, remaining = SimulatedAgent.started(member, route=OwnProcess), iter(paths)
 
     def act() -> None:
         path = next(remaining)
@@ -175,28 +174,20 @@ def _pull_rows(forge: Forge, members: list[Member], pattern: str) -> list[Row]:
     return _compare(f"a pull of {len(paths):,} lockable files", pulls, change_files, PULL_GOAL)
 
 
-def _claimed(member: Member) -> set[str]:
-    return {*claim["paths"] for claim in hub_client.claims(member.env) if claim["task_id"].startswith("lockable:")}
-
-
 def _save(member: Member, paths: list[str]) -> Action:
     """Return an action that saves another one of ``paths``, and waits for its claim."""
-    remaining = iter(paths)
+    remaining, claims = iter(paths), member.state / "team-claims.json"
 
     def act() -> None:
         member.write(path := next(remaining))
-        # Each request costs the hub processor time, whereas reading this file does not.
-        until(lambda: path.encode() in (member.state / "team-claims.json").read_bytes(), _PATIENCE_S)
+        # A request would cost the hub processor time, and this checkout's client would upgrade the older hub.
+        until(lambda: claims.exists() and path.encode() in claims.read_bytes(), _PATIENCE_S)
 
     return act
 
 
 def _change_rows(members: list[Member], paths: list[str], state: str) -> list[Row]:
-    for member in members:
-        member.write(paths[0])
-        settle(member)
-        assert paths[0] in _claimed(member)
-    saves = {member: _save(member, paths[1:]) for member in members}
+    saves = {member: _save(member, paths) for member in members}
     rows = _compare(f"a save until its claim, {state}", saves, lambda: None, None)
     command = ["git", "commit", "-q", "--allow-empty", "-m", "moved"]
     commits = {member: process(command, member.env, member.repo) for member in members}
@@ -215,7 +206,7 @@ def _growing_work_rows(forge: Forge, members: list[Member]) -> Iterator[list[Row
     for member in members:
         assert "lockable:" not in member.done("synapse-git", "log", "--json", "--all"), "a pull has claimed files"
         member.done("git", "switch", "-qc", "work")
-    yield _change_rows(members, [*islice(unused, ROUNDS + 2)], "with little work")
+    yield _change_rows(members, [*islice(unused, ROUNDS + 1)], "with little work")
     yield [_idle_row(members)]
 
     for number, path in enumerate(islice(unused, BRANCHES)):
@@ -225,12 +216,12 @@ def _growing_work_rows(forge: Forge, members: list[Member]) -> Iterator[list[Row
             member.done("git", "commit", "-qm", "work", path, timeout_s=_PATIENCE_S)
     for member in members:
         member.done("git", "switch", "-q", "work")
-    yield _change_rows(members, [*islice(unused, ROUNDS + 2)], f"with {BRANCHES} branches")
+    yield _change_rows(members, [*islice(unused, ROUNDS + 1)], f"with {BRANCHES} branches")
 
     for path in islice(unused, CHANGED_FILES):
         for member in members:
             member.write(path)
-    yield _change_rows(members, [*islice(unused, ROUNDS + 2)], f"with {CHANGED_FILES:,} changed files too")
+    yield _change_rows(members, [*islice(unused, ROUNDS + 1)], f"with {CHANGED_FILES:,} changed files too")
 
 
 def main(repository: str, pattern: str = "*.js") -> None:
@@ -244,6 +235,7 @@ def main(repository: str, pattern: str = "*.js") -> None:
         new_program.upgrade()
         new = stack.enter_context(_team(root / "new", forge, new_program))
         old = stack.enter_context(_team(root / "old", forge, old_program))
+        stack.callback(close_all)
         rows = _rows_without_the_attribute(forge, [new, old])
         rows += _pull_rows(forge, [new, old], pattern)
         print(report(rows), flush=True)
