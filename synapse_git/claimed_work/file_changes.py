@@ -12,6 +12,7 @@ run Git in the git dir, so that no checkout's `.gitattributes` affects the patch
 
 import hashlib
 import io
+import os
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
@@ -23,6 +24,7 @@ from synapse_git.claimed_work.hunk_places import OldFile
 from synapse_git.repo import blob_patches, commit_logs, git
 from synapse_git.repo.blob_patches import SavedFile
 from synapse_git.repo.file_versions import FileVersion
+lazy from synapse_git.base import scratch_folders
 
 # The full ids of two commits to compare: the old side, then the new side.
 type Span = tuple[str, str]
@@ -186,6 +188,24 @@ def matching_digests(change: Change, its_hunks: Collection[bytes]) -> set[str]:
 
 def without_places(its_hunks: Iterable[bytes]) -> list[bytes]:
     return [hunk.partition(_PLACE_MARK)[0] for hunk in its_hunks]
+
+
+def is_merge_of(repository: git.Access, change: Change, original: Change) -> bool:
+    """Return true if Git turns ``change.before`` into ``change.after`` by merging ``original``. Both must be text.
+
+    This starts two processes. It decides what digests cannot: main may have changed the lines that name a hunk's place.
+    """
+    inputs = {"ours": change.before.oid, "base": original.before.oid, "theirs": original.after.oid}
+    blobs = {*inputs.values(), change.after.oid}
+    contents = dict(_read_blobs(repository, blobs))
+    if contents.keys() != blobs:
+        return False
+    try:
+        with scratch_folders.temporary({name: contents[blob] for name, blob in inputs.items()}) as scratch:
+            status, merged, _ = git.ask(["-C", scratch, "merge-file", "--stdout", *inputs], git.scrubbed(os.environ))
+    except OSError as error:
+        raise git.GitFailed(f"no temporary folder could be written for a trial merge: {error}") from error
+    return status == 0 and merged == contents[change.after.oid]
 
 
 def _with_places(repository: git.Access, printed: Mapping[_Blobs, list[_PrintedHunk]]) -> dict[_Blobs, list[bytes]]:

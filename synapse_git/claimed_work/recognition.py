@@ -200,11 +200,20 @@ def _compare_digests(repository: git.Access, undecided: Sequence[_Undecided]) ->
         for change, allowed in comparisons:
             path = change.after.path
             allowed_digests = reported_digests[path] | {digests[allowed_change] for allowed_change in allowed}
-            if allowed_digests.isdisjoint(file_changes.matching_digests(change, hunks[change])):
+            if not allowed_digests.isdisjoint(file_changes.matching_digests(change, hunks[change])):
+                continue
+            lookalikes = [other for other in allowed if _differ_only_in_places(change, other, hunks)]
+            if not any(file_changes.is_merge_of(repository, change, other) for other in lookalikes):
                 refused_paths.append(path)
         if refused_paths:
             found.append(suspect._replace(paths=refused_paths))
     return found
+
+
+def _differ_only_in_places(one: Change, other: Change, hunks: Mapping[Change, list[bytes]]) -> bool:
+    """Return true if two changes with different digests have the same hunks."""
+    first, second = (file_changes.digest(each, file_changes.without_places(hunks[each])) for each in (one, other))
+    return bool(first) and first == second
 
 
 def _without_merged_files(repository: git.Access, update: Update, found: Sequence[Trespass]) -> list[Trespass]:

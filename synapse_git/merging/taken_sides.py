@@ -13,9 +13,9 @@ from contextlib import closing
 from itertools import zip_longest
 from typing import NamedTuple
 
-from synapse_git.base import content_kinds, files, package_managers, repo_paths, texts
+from synapse_git.base import content_kinds, files, package_managers, repo_paths, scratch_folders, texts
 from synapse_git.base.errors import CheckoutError
-from synapse_git.merging import attributes, scratch_folders
+from synapse_git.merging import attributes
 from synapse_git.repo import git, index_rows, left_markers, operations, refs, uncommitted
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects

@@ -15,9 +15,9 @@ from itertools import batched
 from pathlib import Path
 from typing import NamedTuple
 
-from synapse_git.base import repo_paths
+from synapse_git.base import repo_paths, scratch_folders
 from synapse_git.base.errors import CheckoutError
-from synapse_git.merging import scratch_folders, unmerged_history
+from synapse_git.merging import unmerged_history
 from synapse_git.merging.unmerged_history import Beginning
 from synapse_git.repo import git
 lazy from synapse_git.base.libgit2 import pygit2

@@ -205,6 +205,13 @@ def test_her_change_is_still_hers_after_main_has_added_an_equal_place_above(tmp_
     assert forge_proves(forge, holder)
 
 
+def test_her_change_is_still_hers_after_main_has_changed_the_line_that_names_its_place(tmp_path):
+    forge, holder = propose_in_load(tmp_path, function("save"))
+    forge.sh(writing(function("read"), function("save")))
+    assert not refused(forge, writing(function("read", 5), function("save")), claim_of(holder))
+    assert refused(forge, writing(function("read"), function("save", 5)), claim_of(holder)) == ["src/io.py"]
+
+
 def test_a_revert_is_seen_after_the_line_that_names_her_place_has_changed(tmp_path):
     forge, holder = propose_in_load(tmp_path, function("save"))
     forge.sh(MERGES["squash"].format("work"))

@@ -8,14 +8,14 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from functools import lru_cache
 
-from synapse_git.base import repo_paths
+from synapse_git.base import repo_paths, scratch_folders
 from synapse_git.base.bounded import trim
 from synapse_git.languages import parsers
 from synapse_git.languages.imports import manifests
 from synapse_git.languages.imports.project_files import LANDMARKS
 from synapse_git.languages.source import Mention, Source
 from synapse_git.languages.symbols import Declarations, Use
-from synapse_git.merging import hunks, scratch_folders
+from synapse_git.merging import hunks
 from synapse_git.merging.breaks import changed_lines, time_limit
 from synapse_git.merging.breaks.changed_lines import ChangedLines
 from synapse_git.merging.outlines.contents import Contents, Version
