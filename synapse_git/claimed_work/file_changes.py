@@ -12,7 +12,6 @@ run Git in the git dir, so that no checkout's `.gitattributes` affects the patch
 
 import hashlib
 import io
-import os
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
@@ -24,7 +23,7 @@ from synapse_git.claimed_work.hunk_places import OldFile
 from synapse_git.repo import blob_patches, commit_logs, git
 from synapse_git.repo.blob_patches import SavedFile
 from synapse_git.repo.file_versions import FileVersion
-lazy from synapse_git.base import scratch_folders
+lazy from synapse_git.repo import text_merges
 
 # The full ids of two commits to compare: the old side, then the new side.
 type Span = tuple[str, str]
@@ -193,19 +192,19 @@ def without_places(its_hunks: Iterable[bytes]) -> list[bytes]:
 def is_merge_of(repository: git.Access, change: Change, original: Change) -> bool:
     """Return true if Git turns ``change.before`` into ``change.after`` by merging ``original``. Both must be text.
 
-    This starts two processes. It decides what digests cannot: main may have changed the lines that name a hunk's place.
+    Use this if main has changed the lines above a hunk, so that the digests differ. It starts two Git processes.
     """
-    inputs = {"ours": change.before.oid, "base": original.before.oid, "theirs": original.after.oid}
-    blobs = {*inputs.values(), change.after.oid}
+    blobs = {change.before.oid, change.after.oid, original.before.oid, original.after.oid}
     contents = dict(_read_blobs(repository, blobs))
     if contents.keys() != blobs:
         return False
     try:
-        with scratch_folders.temporary({name: contents[blob] for name, blob in inputs.items()}) as scratch:
-            status, merged, _ = git.ask(["-C", scratch, "merge-file", "--stdout", *inputs], git.scrubbed(os.environ))
+        merged = text_merges.clean_merge(
+            ours=contents[change.before.oid], base=contents[original.before.oid], theirs=contents[original.after.oid]
+        )
     except OSError as error:
-        raise git.GitFailed(f"no temporary folder could be written for a trial merge: {error}") from error
-    return status == 0 and merged == contents[change.after.oid]
+        raise git.GitFailed(f"a trial merge could not write its temporary files: {error}. Check TMPDIR") from error
+    return merged == contents[change.after.oid]
 
 
 def _with_places(repository: git.Access, printed: Mapping[_Blobs, list[_PrintedHunk]]) -> dict[_Blobs, list[bytes]]:

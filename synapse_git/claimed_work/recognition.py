@@ -212,7 +212,8 @@ def _compare_digests(repository: git.Access, undecided: Sequence[_Undecided]) ->
 
 def _differ_only_in_places(one: Change, other: Change, hunks: Mapping[Change, list[bytes]]) -> bool:
     """Return true if two changes with different digests have the same hunks."""
-    first, second = (file_changes.digest(each, file_changes.without_places(hunks[each])) for each in (one, other))
+    first = file_changes.digest(one, file_changes.without_places(hunks[one]))
+    second = file_changes.digest(other, file_changes.without_places(hunks[other]))
     return bool(first) and first == second
 
 

@@ -8,7 +8,7 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from functools import lru_cache
 
-from synapse_git.base import repo_paths, scratch_folders
+from synapse_git.base import repo_paths
 from synapse_git.base.bounded import trim
 from synapse_git.languages import parsers
 from synapse_git.languages.imports import manifests
@@ -19,7 +19,7 @@ from synapse_git.merging import hunks
 from synapse_git.merging.breaks import changed_lines, time_limit
 from synapse_git.merging.breaks.changed_lines import ChangedLines
 from synapse_git.merging.outlines.contents import Contents, Version
-from synapse_git.repo import git
+from synapse_git.repo import git, text_merges
 
 _MAX_CHANGES = 10_000
 _MAX_ANSWERS = 2000
@@ -139,8 +139,7 @@ class CodeCache:
         texts = {"ours": self.text(ours), "base": self.text(base), "theirs": self.text(theirs)}
         if texts["ours"] == texts["theirs"]:
             return frozenset()
-        with scratch_folders.temporary(texts) as scratch:
-            status, merged, _ = git.ask(["-C", scratch, "merge-file", "-p", "-q", *texts], git.scrubbed(os.environ))
-        declared = None if status else parsers.source(path, merged).declarations()
+        merged = text_merges.clean_merge(**texts)
+        declared = None if merged is None else parsers.source(path, merged).declarations()
         counts = Counter(definition.identity for definition in (declared.definitions if declared else ()))
         return frozenset(identity for identity, count in counts.items() if count > 1)
