@@ -3,8 +3,8 @@
 import pytest
 
 from synapse_git.claimed_work.report import FileLine, WorkReport
+from synapse_hub.core.claim_parts import MAX_EARLIER_HOLDERS
 from synapse_hub.core.commands import DropEarlier, EndMerged, ReleaseClaim, ReportWork, TakeClaim
-from synapse_hub.core.takeovers import MAX_EARLIER_HOLDERS
 from tests.model_based.core import Core
 from tests.model_based.takeovers import ANA, BEN, CYD, NAMESPACE, OWNS_TEAM, TTL_S, key_of, take, task_of
 

@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import initialize, invariant, precondition, rule
 
 from synapse_git.claimed_work.report import FileLine, WorkReport
+from synapse_hub.core.claim_parts import MAX_EARLIER_HOLDERS
 from synapse_hub.core.commands import (
     DropEarlier,
     EndMerged,
@@ -23,7 +24,6 @@ from synapse_hub.core.commands import (
 from synapse_hub.core.events import NamespaceGoverned
 from synapse_hub.core.refusals import Decided
 from synapse_hub.core.state import State, apply_all
-from synapse_hub.core.takeovers import MAX_EARLIER_HOLDERS
 from tests.model_based.core import CoreMachine
 
 NAMESPACE = "acme/art"

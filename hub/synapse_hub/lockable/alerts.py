@@ -14,7 +14,7 @@ from typing import NamedTuple
 from synapse_git.base import path_lists, repo_paths, texts
 from synapse_git.protocol.alerts import Alert, AlertCause, SetAsideCommand
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable import ends
+from synapse_hub.lockable import silencing
 from synapse_hub.lockable.changes import ChangesByPath, ClaimPath, ClaimsByPath, ClonePlace, UnmergedChange, Where
 from synapse_hub.lockable.known_claims import ProjectClaims, is_colleagues
 
@@ -31,7 +31,7 @@ class FileAtRisk(NamedTuple):
     @classmethod
     def of(cls, change: UnmergedChange) -> FileAtRisk:
         place = change.place
-        return cls(change.path, place.repository, place.root, place.worktree, change.file.version.path)
+        return cls(change.path, place.repository, place.root, place.worktree, change.git_path)
 
     def alert(self, cause: AlertCause, problem: str, advice: str, set_aside: SetAsideCommand | None = None) -> Alert:
         return Alert(cause, self.repository, self.root, self.file, problem, advice, set_aside=set_aside)
@@ -54,7 +54,7 @@ class OwnersVersions(NamedTuple):
         newer = self.newer.get((change.place.base.commit, change.path))
         if newer is not None:
             return newer not in change.includes
-        return (change.place.repository, change.file.version.path) in self.unconfirmed
+        return (change.place.repository, change.git_path) in self.unconfirmed
 
 
 def find(
@@ -190,7 +190,7 @@ def _lost(changed: Sequence[FileAtRisk], known: ProjectClaims) -> Iterator[Alert
                 if is_lost and not _covers(present_claims, file):
                     yield file.alert(AlertCause.LOST, "no longer claimed", notice)
         elif end.claim.is_lockable:
-            settled_since.update(ends.silenced([end]))
+            settled_since.update(silencing.silenced_by(end))
 
 
 def _covers(claims: ClaimsByPath, file: FileAtRisk) -> bool:

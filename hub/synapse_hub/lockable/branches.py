@@ -10,13 +10,14 @@ from collections.abc import Collection, Iterable
 from functools import cache, cached_property
 from typing import NamedTuple
 
-from synapse_git.base import texts
+from synapse_git.base import files, texts
 from synapse_git.client.base_versions import CheckoutBase
 from synapse_git.repo import (
     branch_refs,
     checkout,
     commit_lists,
     git,
+    lockable_files,
     operations,
     prefetches,
     reflogs,
@@ -30,7 +31,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.commit_lists import Commit
 from synapse_git.repo.mainlines import Mainline, Mainlines
 from synapse_git.repo.remotes import RemoteBranch
-from synapse_hub.lockable.changes import BaseBranch
+from synapse_hub.lockable.changes import BaseBranch, ClonePlace, Where
 from synapse_hub.lockable.ledger import KEPT_S
 from synapse_hub.lockable.unmerged_commits import BasedCommit, Diffs, UnmergedCommits
 
@@ -71,7 +72,7 @@ class CloneBases:
     """The long-lived branches of the clone of ``here``. ``base`` takes the name of one, and returns a `BaseBranch`."""
 
     def __init__(self, here: Checkout) -> None:
-        self._here = here
+        self.here = here
         common_dir = os.path.realpath(here.common_dir)
         self.mainlines = Mainlines(common_dir, branch_refs.read(common_dir, LOCAL, FETCHED))
         self._teams_remotes = team_remotes.names(here, self.mainlines) if here.project() else []
@@ -81,7 +82,7 @@ class CloneBases:
         """Return the branch in which a change for the long-lived branch ``name`` counts as merged."""
         main = self.mainlines.main
         if main is None:
-            raise git.GitFailed(f"{self._here.root} has no main branch")
+            raise git.GitFailed(f"{self.here.root} has no main branch")
         mainline = self.mainlines.by_name.get(name, main)
         if not self._teams_remotes:
             return self._base_without_team(mainline)
@@ -94,7 +95,7 @@ class CloneBases:
 
     def _base_without_team(self, mainline: Mainline) -> BaseBranch:
         """Return the branch that the user merges into. With pull requests, that is the remote's."""
-        target = self.mainlines.target(mainline, by_pr=remotes.uses_pull_requests(self._here.settings))
+        target = self.mainlines.target(mainline, by_pr=remotes.uses_pull_requests(self.here.settings))
         newest = prefetches.newest(self.mainlines, target)
         return _base_branch(mainline, CheckoutBase(newest, self.mainlines.remote_branch(target.name)))
 
@@ -114,6 +115,8 @@ class CloneRefs(CloneBases):
     """
 
     def __init__(self, here: Checkout, diffs: Diffs, oldest: float) -> None:
+        # This comes first, so that a ref which moves while the others are read makes the result outdated.
+        self._stamp = _stamp(here)
         super().__init__(here)
         self._diffs = diffs
         common_dir = self.mainlines.common_dir
@@ -129,6 +132,10 @@ class CloneRefs(CloneBases):
         self.log = reflogs.local(common_dir, [reflogs.head_ref(common_dir, one) for one in git_dirs], month_ago)
         self.created = {commit.id for commit in self.log.created}
 
+    def is_outdated(self) -> bool:
+        """Return true if a ref, the stash or an untracked attributes file has changed since these refs were read."""
+        return _stamp(self.here) != self._stamp
+
     def start(self, ref: str, commit: str) -> BasedCommit | None:
         """Find the base of a commit. Return None if the two share no commit. ``ref`` may be `NO_REF`."""
         names = tuple(line.name for line in self._bases.of(ref, commit).lines)
@@ -141,10 +148,25 @@ class CloneRefs(CloneBases):
         """Prepare many calls of `start` at once."""
         self._bases.preload(refs_and_commits)
 
+    def place(self, where: Where, tip: RefTip, start: BasedCommit, in_checkout: Checkout | None) -> ClonePlace:
+        """Describe the place of a change. If no checkout has ``tip``, the place is assigned to ``here``."""
+        here = in_checkout or self.here
+        return ClonePlace(
+            where=where,
+            repository=os.path.realpath(here.outer.common_dir),
+            root=os.path.realpath(here.root),
+            worktree=here.tree(create=True),
+            prefix=here.prefix,
+            git_dir=tip.git_dir,
+            branch=self.mainlines.name_of(tip.ref),
+            commit=start.commit,
+            base=start.base,
+        )
+
     @cached_property
     def pushed_branches(self) -> set[str]:
         """The names of the remote branches to which this clone has pushed."""
-        pushed = {ref.removeprefix(FETCHED) for ref, _ in reflogs.pushes(self._here.common_dir)}
+        pushed = {ref.removeprefix(FETCHED) for ref, _ in reflogs.pushes(self.here.common_dir)}
         return {self.mainlines.name_of(FETCHED + ref) for ref in pushed}
 
     def _head(self, git_dir: str) -> RefTip:
@@ -166,7 +188,7 @@ class CloneRefs(CloneBases):
         return list(by_ref.values())
 
     def _stashes(self, git_dirs: Iterable[str]) -> list[Stashed]:
-        common_dir = self._here.common_dir
+        common_dir = self.here.common_dir
         entries = list(refs.stash(common_dir))
         # What `--autostash` has put aside is not in the stash's list.
         for git_dir in git_dirs:
@@ -182,4 +204,10 @@ class CloneRefs(CloneBases):
         being_merged = {*operations.merged_heads(git_dir) for git_dir in self.heads}
         parents_and_amended = {*commit.follows for commit in self.log.created}
         commits = self.log.commits | tips | stashed_on | being_merged | parents_and_amended
-        return UnmergedCommits(self._here.common_dir, self._diffs, base.commit, commits)
+        return UnmergedCommits(self.here.common_dir, self._diffs, base.commit, commits)
+
+
+def _stamp(here: Checkout) -> object:
+    attributes_files = lockable_files.untracked_attributes_files(here.root, here.git_dir)
+    attributes_stamps = [files.stamp(path) for path in attributes_files]
+    return attributes_stamps, refs.all_refs_stamp(here.common_dir), refs.stash_stamp(here.common_dir)

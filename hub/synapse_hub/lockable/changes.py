@@ -1,10 +1,11 @@
 """Define the changes that `observing` finds, and that `plan` decides on."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from enum import StrEnum
 from typing import NewType
 
 import msgspec
+from msgspec.structs import replace
 
 from synapse_git.base import repo_paths
 from synapse_git.claimed_work.report import ReportedFile
@@ -24,19 +25,35 @@ def listed_paths(claim: Claim) -> list[ClaimPath]:
     return [ClaimPath(repo_paths.from_wire(path)) for path in claim.paths]
 
 
+def covered_paths(claim: Claim) -> list[ClaimPath]:
+    """Return the files and folders of a claim. A claim that lists none covers the root."""
+    return listed_paths(claim) or [ClaimPath(repo_paths.ROOT)]
+
+
 class ClaimsByPath:
     """Finds the claims on a file. Letter case is ignored, since the machines of a team may differ in it."""
 
     def __init__(self, claims: Iterable[Claim]) -> None:
         self._by_scope: dict[str, list[Claim]] = {}
         for claim in claims:
-            for path in listed_paths(claim) or [ClaimPath(repo_paths.ROOT)]:
+            for path in covered_paths(claim):
                 self._by_scope.setdefault(repo_paths.fold(path), []).append(claim)
 
     def on(self, path: ClaimPath) -> Iterator[Claim]:
         """Yield the claims on ``path``, or on a folder above it."""
         for scope in repo_paths.upwards(repo_paths.fold(path)) if self._by_scope else ():
             yield from self._by_scope.get(scope, ())
+
+    def covers(self, path: ClaimPath) -> bool:
+        return any(self.on(path))
+
+    def within[T](self, by_path: Mapping[ClaimPath, T]) -> dict[ClaimPath, T]:
+        """Keep the entries whose paths a claim covers."""
+        return {path: value for path, value in by_path.items() if self.covers(path)}
+
+    def outside[T](self, by_path: Mapping[ClaimPath, T]) -> dict[ClaimPath, T]:
+        """Keep the entries whose paths no claim covers."""
+        return {path: value for path, value in by_path.items() if not self.covers(path)}
 
 
 class Where(StrEnum):
@@ -123,8 +140,16 @@ class UnmergedChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tr
     is_mixed: bool = False
     is_lockable: bool = True
 
+    @property
+    def git_path(self) -> str:
+        return self.file.version.path
+
     def builds_on(self, other: UnmergedChange) -> bool:
         return other.versions <= self.includes
+
+    def as_unseen(self) -> UnmergedChange:
+        """Return this change for a place that cannot be read now."""
+        return replace(self, place=replace(self.place, is_unseen=True))
 
 
 type ChangesByPath = dict[ClaimPath, list[UnmergedChange]]

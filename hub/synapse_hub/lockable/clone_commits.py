@@ -13,11 +13,11 @@ from msgspec.structs import replace
 
 from synapse_git.claimed_work.file_changes import Change
 from synapse_git.repo.branch_refs import FETCHED
-from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.file_versions import FileVersion
 from synapse_git.repo.reflogs import CreatedCommit
+from synapse_hub.lockable import candidates
 from synapse_hub.lockable.branches import NO_REF, CloneRefs, RefTip, Stashed
-from synapse_hub.lockable.candidates import ChangeBuilder, ChangeCandidate
+from synapse_hub.lockable.candidates import ChangeCandidate
 from synapse_hub.lockable.changes import ClonePlace, UnmergedChange, Where
 from synapse_hub.lockable.clone_checkouts import CloneCheckouts
 from synapse_hub.lockable.making import MadeVersions
@@ -46,29 +46,28 @@ class _StashedFiles(NamedTuple):
 
 
 class CloneCommits:
-    """The commits of the clone of ``here``."""
+    """The commits of one clone."""
 
-    def __init__(self, here: Checkout, diffs: Diffs, observed: ObservedFiles, checkouts: CloneCheckouts) -> None:
-        self._here = here
+    def __init__(self, diffs: Diffs, observed: ObservedFiles, checkouts: CloneCheckouts) -> None:
         self._diffs = diffs
         self._observed = observed
         self._checkouts = checkouts
         self._searched = set[_SearchedFile]()
 
-    def learn_versions(self, clone_refs: CloneRefs, made: MadeVersions) -> None:
+    def learn_versions(self, made: MadeVersions) -> None:
         """Drop the merged versions from the ledger, and add those of the commits that were created here."""
-        saves = [save for save in self._unsearched_saves(clone_refs) if self._observed.counts(save)]
+        saves = [save for save in self._unsearched_saves(made.refs) if self._observed.counts(save)]
         made.drop_merged()
         made.learn(saves)
         # A save that does not count may do so under a later scope, so it stays unsearched.
         self._searched.update(_SearchedFile.of(save.start, save.file.path) for save in saves)
 
-    def read_stashes_and_branches(self, clone_refs: CloneRefs, made: MadeVersions) -> list[UnmergedChange]:
+    def read_stashes_and_branches(self, made: MadeVersions) -> list[UnmergedChange]:
         """Add the stashes' versions to the ledger, and return the changes of all stashes and branches."""
-        stashed = self._in_stashes(clone_refs, made)
+        stashed = self._in_stashes(made.refs, made)
         made.learn([save for save in stashed.saves if self._observed.counts(save)])
-        on_branches = self._on_branches(clone_refs, made)
-        return ChangeBuilder(self._here, made).changes(stashed.candidates + on_branches)
+        on_branches = self._on_branches(made.refs, made)
+        return candidates.changes(made, stashed.candidates + on_branches)
 
     # ---- the commits that were created here ----
 
@@ -97,7 +96,7 @@ class CloneCommits:
             start = clone_refs.start(NO_REF, stash.head)
             if not start:
                 continue
-            place = self._checkouts.place(clone_refs, Where.ASIDE, RefTip(NO_REF, stash.head), start)
+            place = clone_refs.place(Where.ASIDE, RefTip(NO_REF, stash.head), start, in_checkout=None)
             tracked = self._tracked_in(stash)
             untracked = _untracked_in_ledger(stash, made)
             observed = self._observed.select(start, {file.path for file in tracked + untracked})
@@ -124,7 +123,7 @@ class CloneCommits:
             return []
         starts = {tip: start for tip in clone_refs.tips if (start := clone_refs.start(tip.ref, tip.commit))}
         self._diffs.load((start.fork, start.commit) for start in starts.values())
-        candidates = []
+        found = []
         for tip, start in starts.items():
             changed = self._diffs.between(start.fork, start.commit)
             observed = self._observed.select(start, changed.keys() & made.by_path.keys())
@@ -132,12 +131,13 @@ class CloneCommits:
                 continue
             place = self._place_of_branch(clone_refs, tip, start)
             for path, is_lockable in observed.items():
-                candidates.append(ChangeCandidate(start, changed[path].after, place, is_lockable))
-        return candidates
+                found.append(ChangeCandidate(start, changed[path].after, place, is_lockable))
+        return found
 
     def _place_of_branch(self, clone_refs: CloneRefs, tip: RefTip, start: BasedCommit) -> ClonePlace:
         where = Where.FETCHED if tip.ref.startswith(FETCHED) else Where.BRANCH
-        place = self._checkouts.place(clone_refs, where, tip, start)
+        checkout = self._checkouts.by_git_dir.get(tip.git_dir)
+        place = clone_refs.place(where, tip, start, in_checkout=checkout.here if checkout else None)
         is_ours = tip.commit in clone_refs.created or place.branch in clone_refs.pushed_branches
         return replace(place, is_ours=is_ours)
 

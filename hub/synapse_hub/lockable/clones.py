@@ -18,7 +18,6 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.lockable import finding
 from synapse_hub.lockable.changes import UnmergedChange
-from synapse_hub.lockable.clone_checkouts import unseen
 from synapse_hub.lockable.edits import GitIsWriting
 from synapse_hub.lockable.finding import CloneFinder, FoundClone
 from synapse_hub.lockable.hints import Hints
@@ -69,7 +68,7 @@ class ProjectClones:
     @property
     def has_gaps(self) -> bool:
         """Whether a clone, or one of its checkouts, could not be read at the last pass."""
-        return bool(self.problems) or any(clone.unreadable for clone in self.by_key.values())
+        return bool(self.problems) or any(clone.checkouts.has_unreadable for clone in self.by_key.values())
 
     def changes(self) -> list[UnmergedChange]:
         return [*clone.changes for clone in self._ledger.clones.values()]
@@ -99,7 +98,7 @@ class ProjectClones:
                 case _Fate.SKIPPED | _Fate.LONG_GONE:
                     del self._ledger.clones[key]
                 case _Fate.UNSEEN:
-                    stored.changes = [unseen(change) for change in stored.changes]
+                    stored.changes = [change.as_unseen() for change in stored.changes]
 
     def _has_lockable_change(self, repository: str) -> bool:
         """Return true if the ledger has a change of a lockable file in a clone itself, and not in a submodule."""
@@ -162,6 +161,6 @@ def _observe(clone: Clone, hints: Hints, scope: Scope) -> None:
         except GitIsWriting:
             continue
         except SynapseError, OSError:
-            clone.forget_checkouts()
+            clone.checkouts.forget_files()
             raise
         return

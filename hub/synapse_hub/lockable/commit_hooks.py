@@ -40,16 +40,16 @@ def harmless(projects: ReconciledProjects, here: Checkout, index: git.Access, pa
     if not project:
         return set()
     clone = project.state.clones.of(here)
-    base = clone.base_of(here) if clone else None
-    if not base:
+    checkout = clone.checkouts.get(here) if clone else None
+    if not checkout:
         return set()
 
     colleagues = ClaimsByPath(claim for claim in project.state.owner.claims() if machine_of(claim.holder))
-    claimed = [path for path in paths if any(colleagues.on(claim_path(here, path)))]
+    claimed = [path for path in paths if colleagues.covers(claim_path(here, path))]
     held = set(projects.lockable(here, claimed))
     if not held:
         return set()
-    merge_base = ancestry.merge_base(here.root, "HEAD", base.commit)
+    merge_base = ancestry.merge_base(here.root, "HEAD", checkout.head.base.commit)
     if not merge_base:
         return set()
 

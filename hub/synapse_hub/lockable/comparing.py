@@ -18,6 +18,7 @@ from synapse_git.repo.blob_patches import SavedFile
 from synapse_git.repo.file_versions import FileVersion
 from synapse_git.repo.git_objects import GitObjects
 from synapse_hub.lockable.branches import CloneBases
+from synapse_hub.lockable.lineage import FileState
 from synapse_hub.lockable.unmerged_commits import BasedCommit
 
 
@@ -72,6 +73,9 @@ class FileComparer:
 
     def versions(self, changed: Change) -> frozenset[str]:
         return self._cache.of(changed)
+
+    def state(self, changed: Change) -> FileState:
+        return FileState(changed.after.oid, self.versions(changed))
 
     def digest(self, changed: Change) -> str:
         return self._cache.digest(changed)

@@ -75,7 +75,7 @@ def _newer_blob(here: Checkout, change: UnmergedChange, unfetched: OwnersVersion
     if unfetched.outdates(change):
         return unfetched.newer[base.commit, change.path]
     if change.is_outdated:
-        on_base = f"{base.commit}:{change.file.version.path}"
+        on_base = f"{base.commit}:{change.git_path}"
         return git.output(here.root, "rev-parse", "--quiet", "--verify", on_base, ok=(0, 1))
     return None
 

@@ -7,6 +7,19 @@ from synapse_git.repo.file_versions import FileVersion
 from synapse_hub.lockable.changes import UnmergedChange
 
 
+class CheckoutHints(NamedTuple):
+    """The part of `Hints` that is about one checkout."""
+
+    saved: Collection[str]
+    committing: Sequence[FileVersion]
+    is_thorough: bool
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether nothing suggests that the checkout has changed."""
+        return not (self.saved or self.committing or self.is_thorough)
+
+
 class Hints(NamedTuple):
     """What the hub has heard since the last pass, by the real path of each checkout's git dir.
 
@@ -23,3 +36,6 @@ class Hints(NamedTuple):
     announced: Sequence[UnmergedChange] = ()
     committing: Mapping[str, Sequence[FileVersion]] = {}
     is_thorough: bool = False
+
+    def of_checkout(self, git_dir: str) -> CheckoutHints:
+        return CheckoutHints(self.saved.get(git_dir, ()), self.committing.get(git_dir, ()), self.is_thorough)

@@ -28,6 +28,7 @@ type VersionId = str
 """Identifies one change of a file, even after a rebase: a hunk of a text file, or else the whole file's blob."""
 type BlobId = str
 type GitPath = str
+type VersionsByPath = dict[ClaimPath, frozenset[VersionId]]
 
 
 class Made(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
@@ -82,9 +83,13 @@ class ClaimEnd(msgspec.Struct, frozen=True):
     claim: Claim
     at: float
     cause: EndCause
-    versions: dict[ClaimPath, frozenset[VersionId]] | None
+    versions: VersionsByPath | None
     notice: str = ""
-    reported: dict[ClaimPath, frozenset[VersionId]] = {}
+    reported: VersionsByPath = {}
+
+    def is_of(self, claim: Claim) -> bool:
+        """Return true if ``claim`` is the one that has ended, and no later one. Each grant has a new epoch."""
+        return claim.epoch == self.claim.epoch
 
     @property
     def is_alarming(self) -> bool:
@@ -128,8 +133,8 @@ class Ledger(msgspec.Struct):
 
     clones: dict[str, CloneLedger] = {}
     claims: list[Claim] = []
-    protected: dict[ClaimPath, frozenset[VersionId]] = {}
-    reported: dict[ClaimPath, frozenset[VersionId]] = {}
+    protected: VersionsByPath = {}
+    reported: VersionsByPath = {}
     ends: list[ClaimEnd] = []
     seq: int = 0
     replaced: dict[ClaimPath, Replaced] = {}

@@ -9,12 +9,10 @@ from typing import NamedTuple
 
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable import ends
+from synapse_hub.lockable import end_pruning
 from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath, UnmergedChange, claim_path, listed_paths
-from synapse_hub.lockable.ledger import KEPT_S, Ledger
+from synapse_hub.lockable.ledger import KEPT_S, Ledger, VersionsByPath
 from synapse_hub.lockable.making import ReceivedFile
-
-type VersionsOfFiles = dict[ClaimPath, frozenset[str]]
 
 
 class PresentWork(NamedTuple):
@@ -28,13 +26,13 @@ class PresentWork(NamedTuple):
     """
 
     claims: Sequence[Claim]
-    versions: VersionsOfFiles
+    versions: VersionsByPath
     users_files: Collection[ClaimPath]
     undecided: Collection[ClaimPath]
 
 
-def versions_of(changes: Iterable[UnmergedChange]) -> VersionsOfFiles:
-    versions: VersionsOfFiles = {}
+def versions_of(changes: Iterable[UnmergedChange]) -> VersionsByPath:
+    versions: VersionsByPath = {}
     for change in changes:
         versions[change.path] = versions.get(change.path, frozenset()) | change.versions
     return versions
@@ -60,7 +58,7 @@ def note_merged(ledger: Ledger, here: Checkout, files: Iterable[ReceivedFile]) -
 def prune(ledger: Ledger, present: PresentWork, now: float) -> None:
     """Drop what can no longer affect a plan or an alert. The four fields are independent of each other."""
     changed_files = {*present.versions, *present.users_files}
-    ledger.ends = ends.still_relevant(ledger.ends, present.claims, present.versions, changed_files, now)
+    ledger.ends = end_pruning.still_relevant(ledger.ends, present.claims, present.versions, changed_files, now)
 
     oldest = now - KEPT_S
     ledger.replaced = {
@@ -73,15 +71,11 @@ def prune(ledger: Ledger, present: PresentWork, now: float) -> None:
     ledger.inherited &= may_have_change
 
 
-def note_protected(ledger: Ledger, own: Sequence[Claim], existing: VersionsOfFiles) -> None:
+def note_protected(ledger: Ledger, own: Sequence[Claim], existing: VersionsByPath) -> None:
     """Store which ``existing`` versions this machine's ``own`` claims protect, for the time when one of them ends."""
     # A held file is listed even without a version. Otherwise `inherit_unseen` would take it for unseen.
-    protected = dict.fromkeys(_held_paths(own), frozenset[str]())
-    claims = ClaimsByPath(own)
-    for path, versions in existing.items():
-        if any(claims.on(path)):
-            protected[path] = versions
-    ledger.protected = protected
+    held = dict.fromkeys(_held_paths(own), frozenset[str]())
+    ledger.protected = held | ClaimsByPath(own).within(existing)
 
 
 def note_reported(ledger: Ledger, own: Sequence[Claim], changes: Iterable[UnmergedChange]) -> None:

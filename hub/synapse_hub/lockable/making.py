@@ -7,22 +7,23 @@ Say main has the picture A. Ana commits B on a branch, and then saves C. Both B 
 since B is in the history of her HEAD. C also "replaces" B, since the file no longer has it. Once C is merged, B is
 obsolete too, although main has never had it.
 
-A pass calls `learn` with what it has read, and `drop_merged` if a ref has moved. It calls `drop_gone` last.
+A pass calls `learn` with what it has read, and `drop_merged` if a ref has moved.
 Paths are Git's. Methods may raise `CheckoutError`.
 """
 
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from synapse_git.claimed_work.arrival import Since
 from synapse_git.claimed_work.file_changes import Change
+from synapse_hub.lockable import lineage
 from synapse_hub.lockable.branches import CloneRefs
-from synapse_hub.lockable.changes import UnmergedChange
 from synapse_hub.lockable.comparing import FileComparer, MergeQuestion
-from synapse_hub.lockable.ledger import KEPT_S, Made
+from synapse_hub.lockable.ledger import Made
+from synapse_hub.lockable.lineage import MadeHere
 from synapse_hub.lockable.saves import CopyFinder, Save
 
 
@@ -45,37 +46,27 @@ class _LedgerEntry(NamedTuple):
 
 
 class MadeVersions:
-    """Keeps the table of one clone up to date during one pass.
+    """Keeps the table of one clone up to date during one pass. It calls ``on_merged`` for each version that is merged.
 
     Attributes:
         by_path: the table, by path and then by version. It belongs to the stored ledger, and is changed in place.
-        merged: the files of which a version was found merged.
     """
 
-    def __init__(self, by_path: dict[str, dict[str, Made]], refs: CloneRefs, compare: FileComparer) -> None:
+    def __init__(
+        self,
+        by_path: dict[str, dict[str, Made]],
+        refs: CloneRefs,
+        compare: FileComparer,
+        on_merged: Callable[[ReceivedFile], None],
+    ) -> None:
         self.by_path = by_path
-        self.merged: list[ReceivedFile] = []
+        self.refs = refs
         self.compare = compare
-        self._refs = refs
+        self._on_merged = on_merged
         self._copies = CopyFinder(compare, refs.created)
 
-    def lineage(self, changes: Iterable[Change]) -> set[str]:
-        """Return the ids of all that some changes of one file contain or build on.
-
-        These are their versions, their files' blobs, and what the versions that were made here build on.
-        """
-        found = set[str]()
-        for change in changes:
-            versions = self.compare.versions(change)
-            # Such a file is as in the merge base, so it adds nothing.
-            if not versions:
-                continue
-            found |= versions
-            found.add(change.after.oid)
-            made_here = self.by_path.get(change.after.path, {})
-            for version in versions & made_here.keys():
-                found |= made_here[version].builds_on
-        return found
+    def of(self, path: str) -> MadeHere:
+        return self.by_path.get(path, {})
 
     # ---- adding versions ----
 
@@ -109,7 +100,7 @@ class MadeVersions:
 
     def _unlisted_versions(self, save: Save) -> set[str]:
         """Return the versions that a save adds, and that the table lacks."""
-        return self._added_by(save) - self.by_path.get(save.file.path, {}).keys()
+        return self._added_by(save) - self.of(save.file.path).keys()
 
     def _earlier_changes(self, save: Save) -> list[Change]:
         """Return the file's change at each unmerged commit that the save was made on."""
@@ -127,7 +118,8 @@ class MadeVersions:
             self._note_merged(save.file.path, made)
 
     def _describe(self, save: Save) -> Made:
-        builds_on = self.lineage(self._earlier_changes(save))
+        earlier_states = [self.compare.state(change) for change in self._earlier_changes(save)]
+        builds_on = lineage.of(earlier_states, self.of(save.file.path))
         change = self.compare.net(save.start, save.file)
         still_in_file = {*self.compare.versions(change), change.before.oid, change.after.oid}
         return Made(
@@ -135,15 +127,15 @@ class MadeVersions:
             blob=save.file.oid,
             bases=save.start.bases,
             fork=save.start.fork,
-            builds_on=frozenset(builds_on),
-            replaces=frozenset(builds_on - still_in_file),
+            builds_on=builds_on,
+            replaces=builds_on - still_in_file,
             is_committed=save.is_committed,
         )
 
     # ---- dropping versions ----
 
     def drop_merged(self) -> None:
-        """Drop the versions that their base has received, and list their files in `merged`."""
+        """Drop the versions that their base has received."""
         entries = []
         for path, made_here in self.by_path.items():
             entries += [_LedgerEntry(path, version, made) for version, made in made_here.items()]
@@ -153,26 +145,9 @@ class MadeVersions:
                 self._note_merged(entry.path, entry.made)
                 del self.by_path[entry.path][entry.version]
 
-    def drop_gone(self, changes: Iterable[UnmergedChange]) -> None:
-        """Forget the versions that none of the clone's ``changes`` has, and the paths that have no version left.
-
-        A commit may come back, as by ``git reset ORIG_HEAD``, so its versions are kept for a while.
-        """
-        existing: dict[str, set[str]] = {}
-        for change in changes:
-            existing.setdefault(change.file.version.path, set()).update(change.versions)
-        month_ago = time.time() - KEPT_S
-        for path, made_here in list(self.by_path.items()):
-            for version, made in list(made_here.items()):
-                may_come_back = made.is_committed and made.at > month_ago
-                if not may_come_back and version not in existing.get(path, ()):
-                    del made_here[version]
-            if not made_here:
-                del self.by_path[path]
-
     def _note_merged(self, path: str, made: Made) -> None:
-        first_base = self._refs.base(made.bases[0])
-        self.merged.append(ReceivedFile(path, first_base.name, made.replaces))
+        first_base = self.refs.base(made.bases[0])
+        self._on_merged(ReceivedFile(path, first_base.name, made.replaces))
 
 
 def _merge_question(save: Save) -> MergeQuestion:

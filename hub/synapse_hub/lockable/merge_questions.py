@@ -33,7 +33,7 @@ class FileOnBase(NamedTuple):
 
     @classmethod
     def of(cls, change: UnmergedChange) -> FileOnBase:
-        return cls(change.place.base.name, posixpath.join(change.place.prefix, change.file.version.path))
+        return cls(change.place.base.name, posixpath.join(change.place.prefix, change.git_path))
 
 
 type VersionsOnBases = Mapping[FileOnBase, MergedVersion]

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from synapse_git.base.repo_paths import fold
 from synapse_git.claimed_work.report import WorkReport
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable import ends, new_claims, reports
+from synapse_hub.lockable import new_claims, reports, silencing
 from synapse_hub.lockable.changes import ChangesByPath, ClaimPath, ClaimsByPath, UnmergedChange, by_path, listed_paths
 from synapse_hub.lockable.claim_steps import ClaimSteps, DropFiles, FreeFiles, ReportFiles, TakeFiles
 from synapse_hub.lockable.known_claims import ProjectClaims, is_colleagues
@@ -59,10 +59,10 @@ def live_changes(changes: Iterable[UnmergedChange], known: ProjectClaims) -> Cha
     """
     lockable = [change for change in changes if change.is_lockable]
     unreplaced = _without(lockable, known.replaced)
-    live = by_path(_without(unreplaced, ends.silenced(known.ends, known.held)))
+    live = by_path(_without(unreplaced, silencing.silenced(known.ends, known.held)))
     # Once a newer version has claimed a file again, the claim protects the silenced versions too.
     held = ClaimsByPath(known.held)
-    of_held_files = [change for change in unreplaced if change.path in live and any(held.on(change.path))]
+    of_held_files = [change for change in unreplaced if change.path in live and held.covers(change.path)]
     return live | by_path(of_held_files)
 
 

@@ -13,8 +13,8 @@ from typing import NamedTuple
 from synapse_hub.lockable import ledger_updates, plan
 from synapse_hub.lockable.changes import ClaimPath, UnmergedChange
 from synapse_hub.lockable.known_claims import ProjectClaims
-from synapse_hub.lockable.ledger import Ledger
-from synapse_hub.lockable.ledger_updates import PresentWork, VersionsOfFiles, versions_of
+from synapse_hub.lockable.ledger import Ledger, VersionsByPath
+from synapse_hub.lockable.ledger_updates import PresentWork, versions_of
 from synapse_hub.lockable.owner import OwnersWord
 from synapse_hub.lockable.project_state import ProjectState
 
@@ -67,7 +67,7 @@ def prepare(state: ProjectState, word: OwnersWord, facts: PlanFacts) -> None:
         state.live = plan.live_changes([*changes, *facts.announced], state.known)
 
 
-def _undecided(state: ProjectState, versions: VersionsOfFiles) -> set[ClaimPath]:
+def _undecided(state: ProjectState, versions: VersionsByPath) -> set[ClaimPath]:
     """Return the files that must not be freed yet, because their change may be in a clone that was never read.
 
     The ledger has the last known changes of an unreadable clone. But an "inherited" file was claimed before the ledger
@@ -79,7 +79,7 @@ def _undecided(state: ProjectState, versions: VersionsOfFiles) -> set[ClaimPath]
     return set()
 
 
-def _still_replaced(ledger: Ledger, up_to_date: Sequence[UnmergedChange]) -> VersionsOfFiles:
+def _still_replaced(ledger: Ledger, up_to_date: Sequence[UnmergedChange]) -> VersionsByPath:
     """Return the replaced versions, except those that somebody has brought back on top of the merged version."""
     brought_back = versions_of(up_to_date)
     return {path: record.versions.difference(brought_back.get(path, ())) for path, record in ledger.replaced.items()}

@@ -145,8 +145,11 @@ class ProjectReconciler:
         if not has_colleagues and not self._state.ledger.ends:
             return []
         files = self._around.users_files(self._state.repositories())
+        return [file for file in files if not self._has_only_merged_versions(file)]
+
+    def _has_only_merged_versions(self, file: FileAtRisk) -> bool:
         clones = self._state.clones.by_key.values()
-        return [one for one in files if not any(clone.has_only_merged_versions(one.root, one.file) for clone in clones)]
+        return any(clone.checkouts.has_only_merged_versions(file.root, file.file) for clone in clones)
 
     # ---- plan and apply ----
 

@@ -94,7 +94,7 @@ class ReconciledProjects:
         if not paths:
             return []
         clone = self.ensure_observed(here)
-        return sorted(clone.may_be_lockable(here, paths)) if clone else []
+        return sorted(clone.checkouts.lockable(here, paths)) if clone else []
 
     def ensure_observed(self, here: Checkout) -> Clone | None:
         """Return the clone of a checkout, or None if it has no lockable files.

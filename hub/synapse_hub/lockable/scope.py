@@ -6,8 +6,10 @@ to her changes of both. Paths are Git's, unless they are a `ClaimPath`. Methods 
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
+from functools import partial
 from typing import NamedTuple
 
+from synapse_git.repo import lockable_files
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.core.claim import Claim
@@ -52,8 +54,15 @@ class ObservedFiles:
             own = in_checkout or self._own_attributes(start)
             lockable = self._attributes.lockable(paths, start.base.commit, start.fork, own)
         lost = ClaimsByPath(self.scope.lost)
-        observed = [path for path in paths if path in lockable or any(lost.on(claim_path(self._here, path)))]
+        observed = [path for path in paths if path in lockable or lost.covers(claim_path(self._here, path))]
         return {path: path in lockable for path in observed}
+
+    def lockable_now(self, here: Checkout, head: BasedCommit | None, paths: Collection[str]) -> set[str]:
+        """Return the lockable ``paths`` of a checkout, by its present attributes and by the base of its ``head``."""
+        in_checkout = partial(lockable_files.among, here)
+        if not head:
+            return in_checkout(paths)
+        return self._attributes.lockable(paths, head.base.commit, head.fork, in_checkout)
 
     def preload(self, paths_by_start: Iterable[tuple[BasedCommit, Collection[str]]]) -> None:
         """Fill the caches for many calls of `select`, with few Git processes."""
@@ -74,7 +83,7 @@ class ObservedFiles:
         if save.at >= int(self._ledger.joined_at):
             return True
         path = claim_path(self._here, save.file.path)
-        return path in self.scope.inherited or any(ClaimsByPath(self.scope.lost).on(path))
+        return path in self.scope.inherited or ClaimsByPath(self.scope.lost).covers(path)
 
     def untracked(self, git_dir: str) -> set[str]:
         """Return the files that count even if they are untracked. The name of any other stays on this machine."""

@@ -62,7 +62,7 @@ class Worker:
             over = [one for one in self._announced if one.place.git_dir == git_dir and one.path in paths]
             if over:
                 self._announced = [change for change in self._announced if change not in over]
-                files = [change.file.version.path for change in over]
+                files = [change.git_path for change in over]
                 self.note_saved(git_dir, files, by_agents=files if was_made else ())
                 self.wake()
 

@@ -10,7 +10,7 @@ from synapse_git.protocol.alerts import AlertCause
 from synapse_hub.core import notices
 from synapse_hub.core.events import MessageSent
 from synapse_hub.core.notices import EndCause
-from synapse_hub.lockable import alerts, ends, ledger_updates
+from synapse_hub.lockable import alerts, end_pruning, ends, ledger_updates, silencing
 from synapse_hub.lockable.alerts import FileAtRisk, OwnersVersions
 from synapse_hub.lockable.changes import Where
 from synapse_hub.lockable.known_claims import ProjectClaims
@@ -25,7 +25,7 @@ def silenced_by_a_proved_merge(changes, to_merge):
     ledger_updates.note_protected(ledger, [held], ledger_updates.versions_of(changes))
     ledger_updates.note_reported(ledger, [held], changes)
     message = MessageSent(at=0.0, sender=HUB_AGENT, to=ANA, body=notices.merged_claim(held))
-    return ends.silenced(ends.explained(ends.since(ledger, [], now=0.0), [message]))
+    return silencing.silenced(ends.explained(ends.since(ledger, [], now=0.0), [message]))
 
 
 @pytest.mark.parametrize("where", [Where.CHECKOUT, Where.BRANCH])
@@ -48,9 +48,9 @@ def test_the_forced_end_of_a_typed_claim_outlasts_a_later_lockable_claim(typed_p
     typed, later = claim(ANA, *typed_paths, task_id="typed"), claim(ANA, "art/a", epoch=2)
     kept = [replace(ends.of_part(typed, EndCause.FORCED, versions, [typed], now=0.0), notice="taken away")]
     for _ in range(5):
-        kept = ends.still_relevant(kept, [later], versions, versions.keys(), now=1000.0)
+        kept = end_pruning.still_relevant(kept, [later], versions, versions.keys(), now=1000.0)
     assert len(kept) <= 2
-    assert ends.silenced(kept, [later]) == {"art/a": {"a1"}}
+    assert silencing.silenced(kept, [later]) == {"art/a": {"a1"}}
 
 
 def test_an_old_loss_raises_no_alert_once_a_colleague_has_taken_the_file_over():

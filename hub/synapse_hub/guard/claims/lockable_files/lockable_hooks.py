@@ -85,7 +85,7 @@ class LockableHooks:
         paths_by_place: dict[str, list[str]] = {}
         for one in foreseen:
             if one.rival:
-                paths_by_place.setdefault(describe(one.rival), []).append(one.change.file.version.path)
+                paths_by_place.setdefault(describe(one.rival), []).append(one.change.git_path)
         for place, paths in paths_by_place.items():
             if self._is_news(agent, [f"rival {here.root} {path} {place}" for path in paths]):
                 files, root = path_lists.few(paths), repo_paths.show(here.root)
@@ -96,7 +96,7 @@ class LockableHooks:
 
     def _check_newer_versions(self, agent: str, here: Checkout, foreseen: Sequence[Foreseen]) -> None:
         """Refuse the agent's first change of an outdated file, once for each newer version."""
-        outdated = {one.change.file.version.path: one for one in foreseen if one.newer is not None}
+        outdated = {one.change.git_path: one for one in foreseen if one.newer is not None}
         for path, state in self._work.states(here, [*outdated]).items():
             if agent in writers.names(state.ownership.owners):
                 del outdated[path]
@@ -110,7 +110,7 @@ class LockableHooks:
 
     def _check_absent_holders(self, agent: str, foreseen: Sequence[Foreseen]) -> None:
         for holder in {one.absent_holder for one in foreseen} - {""}:
-            paths = [one.change.file.version.path for one in foreseen if one.absent_holder == holder]
+            paths = [one.change.git_path for one in foreseen if one.absent_holder == holder]
             if self._is_news(agent, [f"absent {holder} {path}" for path in paths]):
                 advice = "Tell the user. Repeat the call to go on from the version that you have."
                 raise Denied(Explanation(describe_absent(holder, paths), (advice,)))

@@ -1,0 +1,71 @@
+"""Turn the edited files of one checkout into unmerged changes. Start at `find`.
+
+An edit in a checkout was made on this machine, unless it copies somebody's commit. So `find` first adds the edits'
+versions to the ledger, and then describes them. Paths are Git's. Functions may raise `CheckoutError`.
+"""
+
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from synapse_git.repo import operations
+from synapse_git.repo.blob_patches import SavedFile
+from synapse_hub.lockable import candidates
+from synapse_hub.lockable.attributes import Lookup
+from synapse_hub.lockable.candidates import ChangeCandidate
+from synapse_hub.lockable.changes import ClonePlace, UnmergedChange, Where
+from synapse_hub.lockable.edits import UncommittedFile
+from synapse_hub.lockable.making import MadeVersions
+from synapse_hub.lockable.saves import Save
+from synapse_hub.lockable.scope import ObservedFiles
+from synapse_hub.lockable.unmerged_commits import BasedCommit
+
+
+class EditedCheckout(NamedTuple):
+    """A checkout whose HEAD is ``start``. ``attributes`` tells which files its own ``.gitattributes`` make lockable."""
+
+    place: ClonePlace
+    start: BasedCommit
+    attributes: Lookup
+    edits: Sequence[UncommittedFile]
+
+
+class UncommittedChanges(NamedTuple):
+    """The ``changes`` of a checkout.
+
+    ``merged_paths`` has the files that differ from HEAD, but only by what is merged, as after ``git reset --soft``.
+    """
+
+    changes: list[UnmergedChange]
+    merged_paths: set[str]
+
+
+def find(checkout: EditedCheckout, observed: ObservedFiles, made: MadeVersions) -> UncommittedChanges:
+    """Add the versions of the ``observed`` edits to the ledger, and return their changes."""
+    start = checkout.start
+    is_lockable = observed.select(start, {edit.file.path for edit in checkout.edits}, checkout.attributes)
+    edits = [edit for edit in checkout.edits if edit.file.path in is_lockable]
+
+    # During a merge, what the other side brings is no edit.
+    follows = (start.commit, *operations.merged_heads(checkout.place.git_dir))
+    saves = [Save(start, edit.file, follows, edit.at) for edit in edits]
+    in_index = replace(checkout.place, where=Where.ASIDE)
+    edited = []
+    for edit in edits:
+        place = checkout.place if edit.is_on_disk else in_index
+        edited.append(ChangeCandidate(start, edit.file, place, is_lockable[edit.file.path], follows))
+
+    with made.compare.reading_from_disk(_unstored_blobs(checkout.place.root, edits)):
+        made.learn([save for save in saves if observed.counts(save)])
+        # A file that is being committed is also staged, so it may be listed twice.
+        changes = list(dict.fromkeys(candidates.changes(made, edited)))
+        changed_paths = {change.git_path for change in changes}
+        without_change = [candidate for candidate in edited if candidate.file.path not in changed_paths]
+        return UncommittedChanges(changes, candidates.merged_paths(made.compare, without_change))
+
+
+def _unstored_blobs(root: str, edits: Sequence[UncommittedFile]) -> Mapping[str, SavedFile | None]:
+    """Map each blob that the repository lacks to the file that has its text, or to None if it is not text."""
+    unstored = [edit for edit in edits if not edit.is_stored]
+    return {edit.file.oid: SavedFile(root, edit.file.path) if edit.may_be_text else None for edit in unstored}
