@@ -12,7 +12,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.claim import machine_of
 from synapse_hub.lockable import edits
 from synapse_hub.lockable.changes import ClaimsByPath, claim_path
-from synapse_hub.lockable.reconciled_projects import WAIT_S, ReconciledProjects
+from synapse_hub.lockable.reconciled_projects import ReconciledProjects, wait_s
 
 
 def claim_staged(projects: ReconciledProjects, here: Checkout, index: git.Access) -> list[str]:
@@ -26,7 +26,7 @@ def claim_staged(projects: ReconciledProjects, here: Checkout, index: git.Access
         return []
     worker = projects.get_or_add(here.namespace()).worker
     worker.note_commit(os.path.realpath(here.git_dir), [staged[path].new for path in lockable])
-    worker.wait_until_protected(WAIT_S)
+    worker.wait_until_protected(wait_s())
     return lockable
 
 

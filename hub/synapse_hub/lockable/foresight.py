@@ -20,7 +20,7 @@ from synapse_hub.lockable import alerts, merge_questions, new_claims
 from synapse_hub.lockable.alerts import OwnersVersions
 from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath, ClonePlace, UnmergedChange
 from synapse_hub.lockable.merge_questions import FileOnBase
-from synapse_hub.lockable.reconciled_projects import WAIT_S, ReconciledProjects
+from synapse_hub.lockable.reconciled_projects import ReconciledProjects, wait_s
 
 
 class Foreseen(NamedTuple):
@@ -40,14 +40,16 @@ class Foreseen(NamedTuple):
     absent_holder: str
 
 
-def foresee(projects: ReconciledProjects, here: Checkout, lockable: Collection[str]) -> list[Foreseen]:
-    """Find out what an edit of lockable files would be at odds with."""
+def foresee(projects: ReconciledProjects, here: Checkout, lockable: Collection[str]) -> list[Foreseen] | None:
+    """Find out what an edit of lockable files would be at odds with. Return None if a slow pass prevents that."""
     project = projects.get_or_add(here.namespace())
     state = project.state
     # The watcher may not have reported the last save of these files yet.
     project.worker.note_saved(os.path.realpath(here.git_dir), lockable)
-    project.worker.wait_until_protected(WAIT_S)
+    project.worker.wait_until_protected(wait_s())
     changes = planned_changes(projects, here, lockable)
+    if changes is None:
+        return None
 
     recorded = merge_questions.ask(state.owner, {FileOnBase.of(change) for change in changes})
     unfetched = merge_questions.unfetched(changes, recorded or {})
@@ -90,9 +92,9 @@ def takeable(projects: ReconciledProjects, here: Checkout, paths: Collection[Cla
     if not candidates:
         return set()
     # The checkout may have got the holder's version just now.
-    project.worker.wait_until_protected(WAIT_S)
+    project.worker.wait_until_protected(wait_s())
     git_paths = [path.removeprefix(f"{here.prefix}/") for path in Spelling(here).all(candidates)]
-    changes = planned_changes(projects, here, projects.lockable(here, git_paths))
+    changes = planned_changes(projects, here, projects.lockable(here, git_paths)) or []
     return {change.path for change in changes if new_claims.takes_over([change], claims.on(change.path))}
 
 
@@ -101,13 +103,13 @@ def _has_colleagues_versions(claims: ClaimsByPath, path: ClaimPath) -> bool:
     return any(machine_of(claim.holder) and claim.line_of(path) for claim in claims.on(path))
 
 
-def planned_changes(projects: ReconciledProjects, here: Checkout, lockable: Collection[str]) -> list[UnmergedChange]:
-    """Return the changes that an edit would make. Return none if the clone is not observed, or a slow pass has it."""
+def planned_changes(
+    projects: ReconciledProjects, here: Checkout, lockable: Collection[str]
+) -> list[UnmergedChange] | None:
+    """Return the changes that an edit would make. Return None if a pass is still reading the clones after the wait."""
     state = projects.get_or_add(here.namespace()).state
-    is_locked = state.lock.acquire(timeout=WAIT_S)
-    # A hook must answer before its deadline.
-    if not is_locked:
-        return []
+    if not state.lock.acquire(timeout=wait_s()):
+        return None
     try:
         clone = state.clones.of(here)
         return clone.planned(here, lockable, time.time()) if clone else []

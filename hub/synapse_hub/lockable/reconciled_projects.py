@@ -9,7 +9,7 @@ from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, HUB_AGENT
-from synapse_git.repo import lockable_files, settings
+from synapse_git.repo import git, lockable_files, settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.events import Event, MessageSent
 from synapse_hub.event_loop import EventLoop
@@ -20,8 +20,16 @@ from synapse_hub.lockable.surroundings import Surroundings
 from synapse_hub.lockable.worker import Worker
 from synapse_hub.service.services import Services
 
-WAIT_S = CLIENT_DEADLINE_SECONDS / 4
-"""How long a hook waits for a pass. After that, it decides on the known claims."""
+_MAX_WAIT_S = CLIENT_DEADLINE_SECONDS / 4
+
+
+def wait_s() -> float:
+    """Return how long a hook may now wait for a pass. After that, it decides on the known claims.
+
+    A hook may wait several times. So each wait leaves enough of the hook's deadline for its other checks.
+    """
+    spare_s = git.time_left() - _MAX_WAIT_S
+    return min(max(spare_s, 0.0), _MAX_WAIT_S)
 
 
 class ReconciledProject(NamedTuple):
@@ -114,5 +122,5 @@ class ReconciledProjects:
         here.namespace(create=True)
         self._around.register(here)
         project = self.get_or_add(here.namespace())
-        project.worker.wait_until_protected(WAIT_S)
+        project.worker.wait_until_protected(wait_s())
         return project.state.clones.of(here)

@@ -25,7 +25,7 @@ from synapse_hub.lockable import claim_reasons, commit_hooks, foresight, merge_p
 from synapse_hub.lockable.branches import CloneBases
 from synapse_hub.lockable.changes import ClaimPath, listed_paths
 from synapse_hub.lockable.foresight import Foreseen
-from synapse_hub.lockable.reconciled_projects import WAIT_S, ReconciledProjects
+from synapse_hub.lockable.reconciled_projects import ReconciledProjects, wait_s
 from synapse_hub.lockable.surroundings import Surroundings
 from synapse_hub.service.services import Services
 
@@ -73,8 +73,8 @@ class Reconciler:
         """Return the lockable ``paths``. If no pass has seen the checkout, this may register it and wait for one."""
         return self._projects.lockable(here, paths)
 
-    def foresee(self, here: Checkout, lockable: Collection[str]) -> list[Foreseen]:
-        """Find out what an edit of lockable files would be at odds with."""
+    def foresee(self, here: Checkout, lockable: Collection[str]) -> list[Foreseen] | None:
+        """Find out what an edit of lockable files would be at odds with. Return None if a slow pass prevents that."""
         return foresight.foresee(self._projects, here, lockable)
 
     def takeable(self, here: Checkout, paths: Collection[str]) -> set[str]:
@@ -92,8 +92,8 @@ class Reconciler:
     def announce(self, here: Checkout, lockable: Collection[str]) -> None:
         """Claim the files that an agent is about to edit. Until `edited`, they stay claimed even if unchanged."""
         worker = self._projects.get_or_add(here.namespace()).worker
-        worker.announce(foresight.planned_changes(self._projects, here, lockable))
-        worker.wait_until_protected(WAIT_S)
+        worker.announce(foresight.planned_changes(self._projects, here, lockable) or [])
+        worker.wait_until_protected(wait_s())
 
     def edited(self, here: Checkout, paths: Collection[str], *, was_made: bool) -> None:
         """Note that an edit of these `ClaimPath`s is over."""
@@ -115,7 +115,7 @@ class Reconciler:
         project = self._projects.get(here.namespace())
         if not project or not project.state.known.held:
             return True
-        return project.worker.wait_until_finished(WAIT_S) and project.reconciler.has_reported
+        return project.worker.wait_until_finished(wait_s()) and project.reconciler.has_reported
 
     # ---- what the services ask ----
 
@@ -129,7 +129,7 @@ class Reconciler:
         """End the colleagues' claims whose merge has just been fetched, so that they refuse no check."""
         project = self._projects.get(namespace)
         if project and project.reconciler.may_prove_more():
-            project.worker.wait_until_protected(WAIT_S)
+            project.worker.wait_until_protected(wait_s())
 
     def before_release(self, command: ReleaseClaim, claim: Claim) -> None:
         """Keep the files that somebody on this machine is about to release from being claimed again."""
@@ -138,7 +138,7 @@ class Reconciler:
             return
         # A `synapse-git run` may have written a file just now.
         project.worker.note_missed_saves()
-        project.worker.wait_until_finished(WAIT_S)
+        project.worker.wait_until_finished(wait_s())
         cause = EndCause.FORCED if command.force else EndCause.RELEASED
         project.state.note_end(_released_part(command, claim), cause)
         project.state.save()

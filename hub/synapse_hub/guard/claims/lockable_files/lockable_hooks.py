@@ -44,8 +44,12 @@ class LockableHooks:
         """
         in_real_case = [path.removeprefix(f"{here.prefix}/") for path in Spelling(here).all(paths)]
         lockable = lockable_files.not_ignored(here, self._reconciler.lockable(here, in_real_case))
-        if lockable:
-            foreseen = self._reconciler.foresee(here, lockable)
+        if not lockable:
+            return []
+        foreseen = self._reconciler.foresee(here, lockable)
+        if foreseen is None:
+            self._sessions.notices.add(agent, _describe_unchecked(lockable))
+        else:
             self._check_rivals(agent, here, foreseen)
             self._check_newer_versions(agent, here, foreseen)
             self._check_absent_holders(agent, foreseen)
@@ -122,6 +126,13 @@ class LockableHooks:
         if is_news:
             notices.remember(agent, subjects)
         return is_news
+
+
+def _describe_unchecked(paths: Sequence[str]) -> str:
+    return (
+        f"synapse-git: The hub was too busy to check the lockable {path_lists.few(paths)} for newer or unmerged "
+        "versions. Before you commit, look for alerts:  synapse-git status"
+    )
 
 
 def _copies_commits(git_dir: str) -> bool:
