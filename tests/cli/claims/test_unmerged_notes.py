@@ -43,6 +43,7 @@ def test_a_name_that_is_not_utf8_can_be_checked(box, other):
 def test_status_names_the_changes_of_a_file_that_exists_only_elsewhere(box, other):
     shown = box.synapse("status", "new.py", cwd=box.cwd / "src")
     assert shown.code == EXIT_REFUSED and "on branch cart" in shown.out and "src/new.py" in shown.out
+    assert "nobody holds" not in shown.text
     assert box.synapse("status", "src/new.py", "--json").json()["unmerged"][0]["paths"] == ["src/new.py"]
     assert "no other branch" in box.synapse("status", "src/b.py").out
 
