@@ -1,30 +1,44 @@
-"""Record who has removed the lines of HEAD from a file whose name is used again after a rename.
+"""Record who has removed the lines of HEAD from a file whose name is used again after a rename. Start at `follow`.
 
     1. Ana removes `import re` from a.py.
-    2. Ben runs `mv a.py b.py`. Her removal moves to b.py.
+    2. Ben, the "mover", runs `mv a.py b.py`. Her removal moves to b.py.
     3. Ben writes a new a.py. Compared with HEAD, this file lacks `import re` too.
 
 After step 3, Ana and Ben share the removal in a.py. Otherwise a patch of Ben's changes alone would keep the line in
 a.py and also add it to b.py, as if he had copied it. If Ben moves b.py back to a.py, the removal is Ana's alone again.
 
-Ben is the "mover", and b.py is the "renamed file". A `Draft` is a write of a.py that is about to be stored. It has the
-removals in two places: ``returned`` has those that come back with a deleted file, and ``owned.lines`` has all others.
+A `Draft` is a write of a.py that is about to be stored.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Sequence
 from functools import cache
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from synapse_git.history.lines import line_owners, same_file
-from synapse_git.history.lines.line_matching import fingerprint, is_significant
-from synapse_git.history.lines.line_order import overlap
 from synapse_git.history.lines.line_owners import Line, Undone
 from synapse_git.history.lines.writers import Writer, Writers
+from synapse_git.history.recording import moved_removals
 from synapse_git.history.recording.drafts import Draft, recorded_content
-from synapse_git.history.storage.file_owners import Run
+from synapse_git.history.recording.moved_removals import may_include
+from synapse_git.history.storage.file_owners import Ownership
 from synapse_git.history.storage.records import FileState
 from synapse_git.history.storage.store import FileSet, Store
+
+
+class _DeletedFile(NamedTuple):
+    """The record of a.py after step 2: who has deleted it, and which lines had been removed from it before."""
+
+    deleted_by: Writers
+    earlier_removals: list[Undone]
+
+    @classmethod
+    def of(cls, record: Ownership) -> _DeletedFile | None:
+        if not record.removals:
+            return None
+        deletion, *earlier_removals = record.removals
+        return cls(deletion.owners, earlier_removals)
 
 
 def follow(store: Store, worktree: int, drafts: Sequence[Draft]) -> None:
@@ -32,113 +46,76 @@ def follow(store: Store, worktree: int, drafts: Sequence[Draft]) -> None:
     recorded_files = cache(lambda: store.files(worktree, FileSet.NOT_IGNORED))
     for draft in drafts:
         mover = draft.cause.writer
-        removals = _removals_to_trace(draft)
+        removals = _possibly_moved_removals(draft, mover)
         if not removals:
             continue
         other_files = (state for path, state in recorded_files().items() if path != draft.path)
-        renamed = _find_renamed_file(other_files, removals, mover)
+        renamed = moved_removals.find_file(other_files, removals, mover)
         if renamed is None:
             continue
-        renamed_texts = recorded_content(renamed, store.blobs).texts or ()
-        is_moved_back = same_file.likeness(renamed_texts, draft.new.texts or (), may_grow=False) > 0
-        # A missing file has the mode 0.
-        is_created_again = not draft.old.mode
-        if is_moved_back:
+        was_missing = not draft.old.mode
+        if _writes_content_of(draft, renamed, store):
             _unshare_removals(draft, mover)
-        elif is_created_again:
+        elif was_missing:
             _share_removals(draft, mover)
 
 
-# ---- find the renamed file ----
+# ---- what has happened to the file ----
 
 
-def _removals_to_trace(draft: Draft) -> list[Undone]:
-    """Return the removals of HEAD's lines that a rename by the draft's writer may have taken to another file."""
-    last_recorded = draft.reading.old
-    if last_recorded is None or draft.owned.lines is None:
+def _possibly_moved_removals(draft: Draft, mover: Writer) -> list[Undone]:
+    """Return the removals in a.py that ``mover`` may have taken to b.py. There are some only after step 2 or 3."""
+    before_write, lines = draft.reading.old, draft.owned.lines
+    if before_write is None or lines is None:
         return []
-    mover = draft.cause.writer
-    # Only the record of a deleted file has ``removals``.
-    if last_recorded.ownership.removals:
-        return _removals_before_deletion(last_recorded.ownership.removals, mover)
-    # This saves a search of all lines in the usual file, which has no shared removal.
-    runs = last_recorded.ownership.runs or ()
-    if not any(_is_shared(run.removed_by) for run in runs):
+    if deleted := _DeletedFile.of(before_write.ownership):
+        return deleted.earlier_removals if may_include(deleted.deleted_by, mover) else []
+    return _shared_removals(before_write.ownership, lines, mover)
+
+
+def _shared_removals(record: Ownership, lines: Sequence[Line], mover: Writer) -> list[Undone]:
+    """Return the removals that ``mover`` shares with another writer, as after step 3."""
+    # Most files have no shared removal. Their short record shows that, and saves a search of all lines.
+    if not any(len(run.removed_by) > 1 for run in record.runs or ()):
         return []
-    return _shared_removals(draft.owned.lines, mover)
+    shared = [removal for removal in line_owners.removed_hunks(lines) if len(removal.owners) > 1]
+    return [removal for removal in shared if may_include(removal.owners, mover)]
 
 
-def _removals_before_deletion(removals: Sequence[Undone], mover: Writer) -> list[Undone]:
-    """Return the removals that a deleted file had, if ``mover`` deleted it. That is its state after step 2."""
-    deletion, *before_deletion = removals
-    return before_deletion if _includes(deletion.owners, mover) else []
+def _writes_content_of(draft: Draft, renamed: FileState, store: Store) -> bool:
+    """Return true if the new a.py is so much like b.py that Git would call it a rename. Then b.py was moved back."""
+    renamed_lines = recorded_content(renamed, store.blobs).texts or ()
+    return bool(same_file.likeness(renamed_lines, draft.new.texts or (), may_grow=False))
 
 
-def _shared_removals(lines: Sequence[Line], mover: Writer) -> list[Undone]:
-    """Return the removals that ``mover`` shares with another writer. A file has those after step 3."""
-    removals = line_owners.removed_hunks(lines)
-    return [removal for removal in removals if _is_shared(removal.owners) and _includes(removal.owners, mover)]
-
-
-def _find_renamed_file(files: Iterable[FileState], removals: Sequence[Undone], mover: Writer) -> FileState | None:
-    """Return the file to which ``mover`` has taken one of ``removals``, or None."""
-    for file in files:
-        runs = file.ownership.runs or ()
-        if any(_is_moved_removal(run, removals, mover) for run in runs):
-            return file
-    return None
-
-
-def _is_moved_removal(run: Run, removals: Sequence[Undone], mover: Writer) -> bool:
-    """Return true if a ``run`` of lines in another file is one of ``removals``.
-
-    In b.py, `import re` is on record as added by Ben and removed by Ana.
-    """
-    if not run.removed_by or not any(mover.overlaps(adder) for adder in run.added_by):
-        return False
-    fingerprints = {fingerprint(text) for text in run.texts if is_significant(text)}
-    by_same_remover = (removal for removal in removals if overlap(removal.owners, run.removed_by))
-    return any(fingerprints.intersection(removal.removed) for removal in by_same_remover)
-
-
-def _is_shared(removers: Writers) -> bool:
-    return len(removers) > 1
-
-
-def _includes(writers: Writers, mover: Writer) -> bool:
-    return any(writer.overlaps(mover) for writer in writers)
-
-
-# ---- correct the draft ----
+# ---- correcting the draft ----
 
 
 def _share_removals(draft: Draft, mover: Writer) -> None:
-    """Add ``mover`` to the earlier removals. The file was deleted until now, so they are all in ``returned``."""
-    for index, hunk in enumerate(draft.returned):
-        only_removes = hunk.removed and not hunk.added
-        if only_removes and not _includes(hunk.owners, mover):
-            draft.returned[index] = replace(hunk, owners=hunk.owners | {mover})
+    def with_mover(removers: Writers) -> Writers:
+        return removers if may_include(removers, mover) else removers | {mover}
+
+    _change_returned_removals(draft, with_mover)
 
 
 def _unshare_removals(draft: Draft, mover: Writer) -> None:
-    """Take ``mover`` out of each shared removal.
+    def without_mover(removers: Writers) -> Writers:
+        others = frozenset(remover for remover in removers if not remover.overlaps(mover))
+        # A removal by the mover alone stays his.
+        return others or removers
 
-    They are in ``returned`` if the name was free before the move back, and in the lines if another file had it.
-    """
-    returned = []
-    for hunk in draft.returned:
-        if hunk.added:
-            returned.append(hunk)
-        else:
-            returned.append(replace(hunk, owners=_without_mover(hunk.owners, mover)))
-    draft.returned = returned
-
-    lines = draft.owned.lines or ()
-    corrected = [line._replace(removed_by=_without_mover(line.removed_by, mover)) for line in lines]
-    draft.owned = draft.owned._replace(lines=corrected)
+    _change_returned_removals(draft, without_mover)
+    _change_recorded_removals(draft, without_mover)
 
 
-def _without_mover(removers: Writers, mover: Writer) -> Writers:
-    others = frozenset(remover for remover in removers if not remover.overlaps(mover))
-    # A removal by the mover alone stays his.
-    return others or removers
+def _change_returned_removals(draft: Draft, change: Callable[[Writers], Writers]) -> None:
+    """Change the removers in a file that was missing until now. Its earlier removals return with this write."""
+    for index, hunk in enumerate(draft.returned):
+        if hunk.removed and not hunk.added:
+            draft.returned[index] = replace(hunk, owners=change(hunk.owners))
+
+
+def _change_recorded_removals(draft: Draft, change: Callable[[Writers], Writers]) -> None:
+    """Change the removers in a file that existed before this write. Its removals are marks on its lines."""
+    lines = [line._replace(removed_by=change(line.removed_by)) for line in draft.owned.lines or ()]
+    draft.owned = draft.owned._replace(lines=lines)
