@@ -1,33 +1,32 @@
-"""Ask Git which of a clone's changed files have unmerged changes that were made here. Start at `changes`.
+"""Read from Git the facts about a clone's changed files. Start at `read`. `own_changes` decides on those facts.
 
-A file that differs from its merge base is only a "candidate": the difference may be a colleague's, or merged already.
-Each difference has an id, its "version". The ledger lists the versions that were made in this clone.
+Say logo.svg on the branch `logo` differs from the branch's merge base with main. That makes it a "candidate", but not
+yet a change of this machine: the difference may be a colleague's, or main may have received it already. To tell, each
+hunk of the difference has an id, its "version". A binary file has a single version.
 
 Paths are Git's. Functions may raise `CheckoutError`.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from synapse_git.base import repo_paths
 from synapse_git.claimed_work.file_changes import Change
 from synapse_git.claimed_work.report import ReportedFile
+from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.file_versions import FileVersion
-from synapse_hub.lockable import own_changes
-from synapse_hub.lockable.changes import ClonePlace, UnmergedChange, claim_path
+from synapse_hub.lockable.changes import ClonePlace, claim_path
 from synapse_hub.lockable.comparing import FileComparer, MergeQuestion
-from synapse_hub.lockable.ledger import VersionId
-from synapse_hub.lockable.making import MadeVersions
-from synapse_hub.lockable.own_changes import ComparedFile, FileHistory
+from synapse_hub.lockable.own_changes import FileFacts, FileHistory
 from synapse_hub.lockable.unmerged_commits import BasedCommit
 
 
 class ChangeCandidate(NamedTuple):
-    """A ``file`` as ``place`` has it.
+    """A ``file`` as a checkout, a branch or a stash has it.
 
     Attributes:
-        start: the branch's tip, or the commit that an uncommitted file rests on.
-        follows: the commits whose versions do not count. An uncommitted file counts only for what it adds to HEAD.
+        start: the branch's tip, or the commit that an uncommitted file rests on. It knows its base and merge base.
+        follows: for an uncommitted file, HEAD and what is being merged. Their versions are not the candidate's.
     """
 
     start: BasedCommit
@@ -36,82 +35,57 @@ class ChangeCandidate(NamedTuple):
     is_lockable: bool
     follows: tuple[str, ...] = ()
 
+
+class _Questions(NamedTuple):
+    """What Git is asked about one candidate. The three kinds of diff all start at its merge base.
+
+    Attributes:
+        received: which versions of the file the base branch has received since the merge base.
+    """
+
+    diff_to_file: Change
+    diffs_to_earlier_commits: list[Change]
+    diff_to_base: Change
+    received: MergeQuestion
+
     @property
-    def merge_question(self) -> MergeQuestion:
-        return MergeQuestion.since_fork(self.start, self.file.path)
+    def diffs(self) -> list[Change]:
+        return [self.diff_to_file, *self.diffs_to_earlier_commits, self.diff_to_base]
 
 
-class _Diffs(NamedTuple):
-    """The diffs from a candidate's merge base: to the file, to its earlier commits, and to the base branch."""
-
-    now: Change
-    earlier: list[Change]
-    on_base: Change
-
-    @classmethod
-    def of(cls, compare: FileComparer, candidate: ChangeCandidate) -> _Diffs:
-        start, path = candidate.start, candidate.file.path
-        return cls(
-            now=compare.net(start, candidate.file),
-            earlier=compare.history(start, (start.commit,), path),
-            on_base=compare.net(start, compare.file_in(start.base.commit, path)),
-        )
+def read(here: Checkout, compare: FileComparer, candidates: Sequence[ChangeCandidate]) -> list[FileFacts]:
+    """Return the facts about each candidate in the clone of ``here``."""
+    questions = [_questions(compare, candidate) for candidate in candidates]
+    # Git answers all questions in two batches, and `compare` caches the answers.
+    compare.load(*asked.diffs for asked in questions)
+    compare.load_received(asked.received for asked in questions)
+    return [_facts(here, compare, candidate, asked) for candidate, asked in zip(candidates, questions, strict=True)]
 
 
-def changes(made: MadeVersions, candidates: Iterable[ChangeCandidate]) -> list[UnmergedChange]:
-    """Return the changes of those ``candidates`` that have an unmerged version which was made here."""
-    in_ledger = [candidate for candidate in candidates if made.of(candidate.file.path)]
-    all_diffs = [_Diffs.of(made.compare, candidate) for candidate in in_ledger]
-    # Without these two batches, each candidate would start Git processes of its own.
-    made.compare.load(*(diffs.now, *diffs.earlier, diffs.on_base) for diffs in all_diffs)
-    made.compare.load_received(candidate.merge_question for candidate in in_ledger)
-
-    found = []
-    for candidate, diffs in zip(in_ledger, all_diffs, strict=True):
-        if own_versions := _unmerged_own_versions(made, candidate):
-            found.append(own_changes.made(_compare(made, candidate, diffs), own_versions))
-    return found
-
-
-def compared(made: MadeVersions, candidate: ChangeCandidate) -> ComparedFile:
-    """Read the facts about one candidate, whoever has changed it."""
-    return _compare(made, candidate, _Diffs.of(made.compare, candidate))
-
-
-def merged_paths(compare: FileComparer, candidates: Sequence[ChangeCandidate]) -> set[str]:
-    """Return the files whose candidates all differ from the merge base only by versions that the base has received."""
-    compare.load(compare.net(candidate.start, candidate.file) for candidate in candidates)
-    compare.load_received(candidate.merge_question for candidate in candidates)
-    all_paths = {candidate.file.path for candidate in candidates}
-    not_merged = {candidate.file.path for candidate in candidates if not _is_merged(compare, candidate)}
-    return all_paths - not_merged
-
-
-def _unmerged_own_versions(made: MadeVersions, candidate: ChangeCandidate) -> set[VersionId]:
-    added = made.compare.added(candidate.start, candidate.file, candidate.follows)
-    added_here = added.intersection(made.of(candidate.file.path))
-    return made.compare.unmerged(added_here, candidate.file.oid, candidate.merge_question)
-
-
-def _is_merged(compare: FileComparer, candidate: ChangeCandidate) -> bool:
-    versions = compare.versions(compare.net(candidate.start, candidate.file))
-    unmerged = compare.unmerged(versions, candidate.file.oid, candidate.merge_question)
-    return bool(versions) and not unmerged
-
-
-def _compare(made: MadeVersions, candidate: ChangeCandidate, diffs: _Diffs) -> ComparedFile:
-    file, compare = candidate.file, made.compare
-    history = FileHistory(
-        at_merge_base=diffs.now.before.oid,
-        now=compare.state(diffs.now),
-        earlier=[compare.state(diff) for diff in diffs.earlier],
-        on_base=compare.state(diffs.on_base),
+def _questions(compare: FileComparer, candidate: ChangeCandidate) -> _Questions:
+    start, path = candidate.start, candidate.file.path
+    file_on_base = compare.file_in(start.base.commit, path)
+    return _Questions(
+        diff_to_file=compare.net(start, candidate.file),
+        diffs_to_earlier_commits=compare.history(start, tips=(start.commit,), path=path),
+        diff_to_base=compare.net(start, file_on_base),
+        received=MergeQuestion.since_fork(start, path),
     )
-    return ComparedFile(
-        path=claim_path(made.refs.here, file.path),
-        file=ReportedFile(repo_paths.to_wire(file.path), file.mode, file.oid, compare.digest(diffs.now)),
+
+
+def _facts(here: Checkout, compare: FileComparer, candidate: ChangeCandidate, asked: _Questions) -> FileFacts:
+    file = candidate.file
+    new_versions = compare.added(candidate.start, file, candidate.follows)
+    return FileFacts(
+        path=claim_path(here, file.path),
+        file=ReportedFile(repo_paths.to_wire(file.path), file.mode, file.oid, compare.digest(asked.diff_to_file)),
         place=candidate.place,
         is_lockable=candidate.is_lockable,
-        history=history,
-        made_here=made.of(file.path),
+        unmerged_versions=compare.unmerged(new_versions, file.oid, asked.received),
+        history=FileHistory(
+            at_merge_base=asked.diff_to_file.before.oid,
+            now=compare.state(asked.diff_to_file),
+            earlier=[compare.state(diff) for diff in asked.diffs_to_earlier_commits],
+            on_base=compare.state(asked.diff_to_base),
+        ),
     )

@@ -11,8 +11,8 @@ from synapse_git.repo import temporary_worktrees
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.lockable.branches import CloneRefs
 from synapse_hub.lockable.changes import UnmergedChange
+from synapse_hub.lockable.clone_view import CloneView
 from synapse_hub.lockable.hints import Hints
-from synapse_hub.lockable.making import MadeVersions
 from synapse_hub.lockable.observed_checkout import ObservedCheckout
 from synapse_hub.lockable.scope import ObservedFiles
 from synapse_hub.lockable.unmerged_commits import BasedCommit
@@ -43,10 +43,10 @@ class CloneCheckouts:
             by_git_dir[git_dir] = checkout
         self.by_git_dir = by_git_dir
 
-    def update(self, made: MadeVersions, hints: Hints) -> None:
+    def update(self, view: CloneView, hints: Hints) -> None:
         """Bring `changes` up to date, and add new versions to the ledger."""
         for git_dir, checkout in self.by_git_dir.items():
-            checkout.update(made, hints.of_checkout(git_dir))
+            checkout.update(view, hints.of_checkout(git_dir))
 
     def forget_files(self) -> None:
         """Have the next update ask Git about all files, since hints were lost."""

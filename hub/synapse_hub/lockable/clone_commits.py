@@ -7,6 +7,7 @@ that still have such a version. Those may be other commits, as after a rebase.
 Paths are Git's. Methods may raise `CheckoutError`.
 """
 
+from collections.abc import Set
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -15,12 +16,11 @@ from synapse_git.claimed_work.file_changes import Change
 from synapse_git.repo.branch_refs import FETCHED
 from synapse_git.repo.file_versions import FileVersion
 from synapse_git.repo.reflogs import CreatedCommit
-from synapse_hub.lockable import candidates
 from synapse_hub.lockable.branches import NO_REF, CloneRefs, RefTip, Stashed
 from synapse_hub.lockable.candidates import ChangeCandidate
 from synapse_hub.lockable.changes import ClonePlace, UnmergedChange, Where
 from synapse_hub.lockable.clone_checkouts import CloneCheckouts
-from synapse_hub.lockable.making import MadeVersions
+from synapse_hub.lockable.clone_view import CloneView
 from synapse_hub.lockable.saves import Save
 from synapse_hub.lockable.scope import ObservedFiles
 from synapse_hub.lockable.unmerged_commits import BasedCommit, Diffs
@@ -39,7 +39,7 @@ class _SearchedFile(NamedTuple):
 
 
 class _StashedFiles(NamedTuple):
-    """The observed files of stashes. ``saves`` has those that may make versions, and ``candidates`` has all."""
+    """The observed files of one stash. ``saves`` has those that may make versions, and ``candidates`` has all."""
 
     saves: list[Save]
     candidates: list[ChangeCandidate]
@@ -54,20 +54,21 @@ class CloneCommits:
         self._checkouts = checkouts
         self._searched = set[_SearchedFile]()
 
-    def learn_versions(self, made: MadeVersions) -> None:
+    def learn_versions(self, view: CloneView) -> None:
         """Drop the merged versions from the ledger, and add those of the commits that were created here."""
-        saves = [save for save in self._unsearched_saves(made.refs) if self._observed.counts(save)]
-        made.drop_merged()
-        made.learn(saves)
+        saves = self._observed.counting(self._unsearched_saves(view.refs))
+        view.made.drop_merged()
+        view.made.learn(saves)
         # A save that does not count may do so under a later scope, so it stays unsearched.
         self._searched.update(_SearchedFile.of(save.start, save.file.path) for save in saves)
 
-    def read_stashes_and_branches(self, made: MadeVersions) -> list[UnmergedChange]:
+    def read_stashes_and_branches(self, view: CloneView) -> list[UnmergedChange]:
         """Add the stashes' versions to the ledger, and return the changes of all stashes and branches."""
-        stashed = self._in_stashes(made.refs, made)
-        made.learn([save for save in stashed.saves if self._observed.counts(save)])
-        on_branches = self._on_branches(made.refs, made)
-        return candidates.changes(made, stashed.candidates + on_branches)
+        self._diffs.load((stash.head, tree) for stash in view.refs.stashes for tree in stash.trees)
+        stashes = [self._in_stash(view, stash) for stash in view.refs.stashes]
+        view.made.learn(self._observed.counting(*stash.saves for stash in stashes))
+        in_stashes = [*stash.candidates for stash in stashes]
+        return view.changes(in_stashes + self._on_branches(view.refs, view.made.by_path.keys()))
 
     # ---- the commits that were created here ----
 
@@ -89,26 +90,24 @@ class CloneCommits:
 
     # ---- stashes ----
 
-    def _in_stashes(self, clone_refs: CloneRefs, made: MadeVersions) -> _StashedFiles:
-        self._diffs.load((stash.head, tree) for stash in clone_refs.stashes for tree in stash.trees)
+    def _in_stash(self, view: CloneView, stash: Stashed) -> _StashedFiles:
         found = _StashedFiles(saves=[], candidates=[])
-        for stash in clone_refs.stashes:
-            start = clone_refs.start(NO_REF, stash.head)
-            if not start:
-                continue
-            place = clone_refs.place(Where.ASIDE, RefTip(NO_REF, stash.head), start, in_checkout=None)
-            tracked = self._tracked_in(stash)
-            untracked = _untracked_in_ledger(stash, made)
-            observed = self._observed.select(start, {file.path for file in tracked + untracked})
-            follows = (stash.head,)
-            for file in tracked:
-                if file.path in observed:
-                    found.saves.append(Save(start, file, follows, stash.at))
-                    found.candidates.append(ChangeCandidate(start, file, place, observed[file.path], follows))
-            # An untracked file makes no version in a stash. It only keeps those that an agent has made.
-            for file in untracked:
-                if file.path in observed:
-                    found.candidates.append(ChangeCandidate(start, file, place, observed[file.path]))
+        start = view.refs.start(NO_REF, stash.head)
+        if not start:
+            return found
+        place = view.refs.place(Where.ASIDE, RefTip(NO_REF, stash.head), start, in_checkout=None)
+        tracked = self._tracked_in(stash)
+        untracked = _untracked_in_ledger(stash, view)
+        is_lockable = self._observed.select(start, {file.path for file in tracked + untracked})
+        follows = (stash.head,)
+        for file in tracked:
+            if file.path in is_lockable:
+                found.saves.append(Save(start, file, follows, stash.at))
+                found.candidates.append(ChangeCandidate(start, file, place, is_lockable[file.path], follows))
+        # An untracked file makes no version in a stash. It only keeps those that an agent has made.
+        for file in untracked:
+            if file.path in is_lockable:
+                found.candidates.append(ChangeCandidate(start, file, place, is_lockable[file.path]))
         return found
 
     def _tracked_in(self, stash: Stashed) -> list[FileVersion]:
@@ -117,16 +116,16 @@ class CloneCommits:
 
     # ---- branches ----
 
-    def _on_branches(self, clone_refs: CloneRefs, made: MadeVersions) -> list[ChangeCandidate]:
-        """List the files with a version in the ledger that each branch has changed since its merge base."""
-        if not made.by_path:
+    def _on_branches(self, clone_refs: CloneRefs, paths: Set[str]) -> list[ChangeCandidate]:
+        """List those ``paths`` that each branch has changed since its merge base."""
+        if not paths:
             return []
         starts = {tip: start for tip in clone_refs.tips if (start := clone_refs.start(tip.ref, tip.commit))}
         self._diffs.load((start.fork, start.commit) for start in starts.values())
         found = []
         for tip, start in starts.items():
             changed = self._diffs.between(start.fork, start.commit)
-            observed = self._observed.select(start, changed.keys() & made.by_path.keys())
+            observed = self._observed.select(start, changed.keys() & paths)
             if not observed:
                 continue
             place = self._place_of_branch(clone_refs, tip, start)
@@ -151,7 +150,7 @@ def _starts_of_created(clone_refs: CloneRefs) -> dict[CreatedCommit, BasedCommit
     return {commit: start for commit in created if (start := clone_refs.start(NO_REF, commit.id))}
 
 
-def _untracked_in_ledger(stash: Stashed, made: MadeVersions) -> list[FileVersion]:
+def _untracked_in_ledger(stash: Stashed, view: CloneView) -> list[FileVersion]:
     """List a stash's untracked files of which the ledger has a version."""
-    looked_up = [made.compare.file_in(tree, path) for tree in stash.untracked for path in made.by_path]
+    looked_up = [view.compare.file_in(tree, path) for tree in stash.untracked for path in view.made.by_path]
     return [file for file in looked_up if file.oid]

@@ -1,102 +1,89 @@
 """Cut the ledger's ended claims down to what still has an effect. Start at `still_relevant`.
 
-A `ClaimEnd` has two effects. It "silences" the versions that the claim protected, so that they claim nothing again. And
-if the claim was lost, it raises an alert about the changed files. Both end when the changes are gone.
+Ana's claim on a.png and b.png was forced away. The `ClaimEnd` "silences" her versions of both files, so that they claim
+nothing again, and it raises an alert. Then she saves a.png again, and the new version claims it. The end splits in two:
 
-This module does no I/O. Times are in Unix seconds.
+- The part for b.png goes on as before.
+- The part for a.png lies dormant. If she undoes her save, it silences the old version again, and the new claim ends.
+
+Each part is dropped when its changes are gone. This module does no I/O. Times are in Unix seconds.
 """
 
-from collections.abc import Collection, Iterable, Sequence
-from typing import NamedTuple
+from collections.abc import Iterable
 
 from msgspec.structs import replace
 
 from synapse_git.base.repo_paths import paths_to_wire
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath, covered_paths
+from synapse_hub.lockable.changes import ClaimsByPath, covered_paths
 from synapse_hub.lockable.ends import LATE_S
-from synapse_hub.lockable.ledger import ClaimEnd, VersionsByPath
+from synapse_hub.lockable.ledger import ClaimEnd
+from synapse_hub.lockable.present_work import PresentWork
 from synapse_hub.lockable.silencing import silenced_by
 from synapse_hub.service.team.claim_records import narrowed
 
 
-class _Present(NamedTuple):
-    """What this machine has ``now``: its ``claims``, its unmerged ``versions``, and all its ``changed_files``."""
-
-    claims: Sequence[Claim]
-    versions: VersionsByPath
-    changed_files: Collection[ClaimPath]
-    now: float
-
-    def is_recent(self, end: ClaimEnd) -> bool:
-        """Return true if the release, or the message that gives the end's cause, may still be on its way."""
-        return self.now - end.at < LATE_S
-
-    def claims_since(self, end: ClaimEnd) -> list[Claim]:
-        return [claim for claim in self.claims if not end.is_of(claim)]
+def still_relevant(ends: Iterable[ClaimEnd], present: PresentWork, now: float) -> list[ClaimEnd]:
+    """Return the parts of ``ends`` that may still silence a version or raise an alert."""
+    real_ends = [*_without_failed_release(end, present, now) for end in ends]
+    trimmed = [_without_gone_versions(end, present) for end in real_ends]
+    parts = [*_split(end, present) for end in trimmed]
+    return [part for part in parts if _has_effect(part, present) or _awaits_cause(part, now)]
 
 
-def still_relevant(
-    ends: Iterable[ClaimEnd], own: Sequence[Claim], existing: VersionsByPath, changed: Collection[ClaimPath], now: float
-) -> list[ClaimEnd]:
-    """Return what is left of ``ends``. Each may split in two: the files that are claimed again, and the unclaimed ones.
-
-    Args:
-        own: this machine's present claims.
-        existing: the versions that this machine still has.
-        changed: all files with a change, also those without versions.
-    """
-    present = _Present(own, existing, changed, now)
-    kept = []
-    for stored in ends:
-        end = replace(stored, versions=_surviving_versions(stored, present))
-        if claimed_again := _part_claimed_again(end, present):
-            kept.append(claimed_again)
-        unclaimed = _unclaimed_part(end, present)
-        if unclaimed and _has_effect(unclaimed, present):
-            kept.append(unclaimed)
-    return kept
+def _without_failed_release(end: ClaimEnd, present: PresentWork, now: float) -> list[ClaimEnd]:
+    """A release is recorded before it is sent. If its claim is still there after a while, the release has failed."""
+    if _is_recent(end, now):
+        return [end]
+    return _part_outside(end, [claim for claim in present.claims if end.is_of(claim)])
 
 
-def _surviving_versions(end: ClaimEnd, present: _Present) -> VersionsByPath:
-    """Return the versions of an end that this machine still has."""
-    if end.versions is None:
-        # A migrated end has no record of its versions. It stands for all that its unclaimed files have now.
-        unclaimed = ClaimsByPath(present.claims).outside(present.versions)
-        return ClaimsByPath([end.claim]).within(unclaimed)
-    surviving = {}
-    for path, ended in end.versions.items():
+def _without_gone_versions(end: ClaimEnd, present: PresentWork) -> ClaimEnd:
+    remaining = {}
+    for path, ended in end.protected.items():
         if versions := ended.intersection(present.versions.get(path, ())):
-            surviving[path] = versions
-    return surviving
+            remaining[path] = versions
+    return replace(end, versions=remaining)
 
 
-def _part_claimed_again(end: ClaimEnd, present: _Present) -> ClaimEnd | None:
-    """Return the part of ``end`` whose files a newer version has claimed again.
+def _split(end: ClaimEnd, present: PresentWork) -> list[ClaimEnd]:
+    """Return the dormant part of an end and its unclaimed part, as far as it has them.
 
-    If that version is undone, the silenced ones must not keep the new claim alive. So this part is kept.
+    A file that the user has claimed again by hand is in neither. She wants it protected, so its end is forgotten.
     """
-    newer_claims = ClaimsByPath(claim for claim in present.claims_since(end) if claim.is_lockable)
-    versions = newer_claims.within(silenced_by(end))
+    later_claims = [claim for claim in present.claims if not end.is_of(claim)]
+    by_new_versions = [claim for claim in later_claims if claim.is_lockable]
+    return [*_dormant_part(end, by_new_versions), *_part_outside(end, later_claims)]
+
+
+def _dormant_part(end: ClaimEnd, claims: Iterable[Claim]) -> list[ClaimEnd]:
+    """Return the part of ``end`` with the silenced files that ``claims`` cover, or [] if there are none."""
+    versions = ClaimsByPath(claims).within(silenced_by(end))
     if not versions:
-        return None
+        return []
     part = replace(end.claim, paths=tuple(paths_to_wire(sorted(versions))))
-    return replace(end, claim=part, versions=versions)
+    return [replace(end, claim=part, versions=versions)]
 
 
-def _unclaimed_part(end: ClaimEnd, present: _Present) -> ClaimEnd | None:
-    """Return the part of ``end`` whose files this machine has no claim on."""
-    # If the ended claim itself is still there after a while, its release has failed, and the end is void.
-    claims = ClaimsByPath(present.claims_since(end) if present.is_recent(end) else present.claims)
-    part = narrowed(end.claim, {path for path in covered_paths(end.claim) if not claims.covers(path)})
+def _part_outside(end: ClaimEnd, claims: Iterable[Claim]) -> list[ClaimEnd]:
+    """Return the part of ``end`` with the paths that ``claims`` do not cover, or [] if there are none."""
+    covering = ClaimsByPath(claims)
+    part = narrowed(end.claim, {path for path in covered_paths(end.claim) if not covering.covers(path)})
     if not part:
-        return None
-    return replace(end, claim=part, versions=claims.outside(end.versions or {}))
+        return []
+    return [replace(end, claim=part, versions=covering.outside(end.protected))]
 
 
-def _has_effect(end: ClaimEnd, present: _Present) -> bool:
+def _has_effect(end: ClaimEnd, present: PresentWork) -> bool:
     ended_claim = ClaimsByPath([end.claim])
-    was_lost = bool(end.notice)
-    raises_alert = was_lost and any(ended_claim.covers(path) for path in present.changed_files)
-    may_turn_out_lost = not was_lost and present.is_recent(end)
-    return raises_alert or may_turn_out_lost or bool(silenced_by(end))
+    raises_alert = end.was_lost and any(ended_claim.covers(path) for path in present.changed_files)
+    return raises_alert or bool(silenced_by(end))
+
+
+def _awaits_cause(end: ClaimEnd, now: float) -> bool:
+    """Return true if the hub's message that the claim was lost may still be on its way."""
+    return not end.was_lost and _is_recent(end, now)
+
+
+def _is_recent(end: ClaimEnd, now: float) -> bool:
+    return now - end.at < LATE_S

@@ -46,7 +46,7 @@ def since(ledger: Ledger, present: Sequence[Claim], now: float) -> list[ClaimEnd
         lost_paths = paths_of(claim) - present_paths.get(claim.key, set())
         if part := narrowed(claim, lost_paths):
             end = of_part(part, _guess_cause(claim, now), ledger.protected, present, now)
-            reported = {path: ledger.reported[path] for path in end.versions or () if path in ledger.reported}
+            reported = {path: ledger.reported[path] for path in end.protected if path in ledger.reported}
             ends.append(replace(end, reported=reported))
     return ends
 
@@ -67,7 +67,7 @@ def explained(ends: Sequence[ClaimEnd], messages: Sequence[MessageSent]) -> list
 
 
 def _is_guess(end: ClaimEnd) -> bool:
-    return end.cause in (EndCause.UNKNOWN, EndCause.EXPIRED) and not end.notice
+    return end.cause in (EndCause.UNKNOWN, EndCause.EXPIRED) and not end.was_lost
 
 
 def _with_cause(end: ClaimEnd, messages: Iterable[MessageSent]) -> ClaimEnd:

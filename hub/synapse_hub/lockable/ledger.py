@@ -92,11 +92,20 @@ class ClaimEnd(msgspec.Struct, frozen=True):
         return claim.epoch == self.claim.epoch
 
     @property
+    def protected(self) -> VersionsByPath:
+        """``versions``, as far as they are known."""
+        return self.versions or {}
+
+    @property
+    def was_lost(self) -> bool:
+        """Whether the claim has ended against its holder's will."""
+        return bool(self.notice)
+
+    @property
     def is_alarming(self) -> bool:
         """Whether the user has lost a claim of her own. Agents and `synapse-git run` hear of a loss in other ways."""
-        was_lost = bool(self.notice)
         belongs_to_run = bool(self.claim.process)
-        return was_lost and self.claim.holder == agent_names.person() and not belongs_to_run
+        return self.was_lost and self.claim.holder == agent_names.person() and not belongs_to_run
 
     @property
     def is_loss_of_explicit_claim(self) -> bool:

@@ -4,31 +4,15 @@ The ledger is what this machine stores about a project; `Ledger` describes its f
 unmerged change of a file. These functions change the ledger in place, so the caller holds its lock. They do no I/O.
 """
 
-from collections.abc import Collection, Iterable, Sequence
-from typing import NamedTuple
+from collections.abc import Iterable, Sequence
 
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable import end_pruning
+from synapse_hub.lockable import end_pruning, migrations
 from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath, UnmergedChange, claim_path, listed_paths
 from synapse_hub.lockable.ledger import KEPT_S, Ledger, VersionsByPath
 from synapse_hub.lockable.making import ReceivedFile
-
-
-class PresentWork(NamedTuple):
-    """What this machine has now.
-
-    Attributes:
-        claims: its claims.
-        versions: the versions of its unmerged changes.
-        users_files: the user's uncommitted files, lockable or not.
-        undecided: the files that may have a change in a clone that cannot be read.
-    """
-
-    claims: Sequence[Claim]
-    versions: VersionsByPath
-    users_files: Collection[ClaimPath]
-    undecided: Collection[ClaimPath]
+from synapse_hub.lockable.present_work import PresentWork
 
 
 def versions_of(changes: Iterable[UnmergedChange]) -> VersionsByPath:
@@ -57,8 +41,8 @@ def note_merged(ledger: Ledger, here: Checkout, files: Iterable[ReceivedFile]) -
 
 def prune(ledger: Ledger, present: PresentWork, now: float) -> None:
     """Drop what can no longer affect a plan or an alert. The four fields are independent of each other."""
-    changed_files = {*present.versions, *present.users_files}
-    ledger.ends = end_pruning.still_relevant(ledger.ends, present.claims, present.versions, changed_files, now)
+    ends = [migrations.with_versions(end, present) for end in ledger.ends]
+    ledger.ends = end_pruning.still_relevant(ends, present, now)
 
     oldest = now - KEPT_S
     ledger.replaced = {

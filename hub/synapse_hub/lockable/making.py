@@ -60,8 +60,8 @@ class MadeVersions:
         on_merged: Callable[[ReceivedFile], None],
     ) -> None:
         self.by_path = by_path
-        self.refs = refs
-        self.compare = compare
+        self._refs = refs
+        self._compare = compare
         self._on_merged = on_merged
         self._copies = CopyFinder(compare, refs.created)
 
@@ -72,15 +72,15 @@ class MadeVersions:
 
     def learn(self, saves: Sequence[Save]) -> None:
         """Add the versions that ``saves`` have made. They must be in the order of their making."""
-        self.compare.load_added((save.start, save.file, save.follows) for save in saves)
+        self._compare.load_added((save.start, save.file, save.follows) for save in saves)
         for save in saves:
             if save.is_committed:
                 self._mark_committed(save)
 
         # Most saves were seen by an earlier pass. Ask Git about the others in batches.
         unseen = [save for save in saves if self._unlisted_versions(save)]
-        self.compare.load_received(_merge_question(save) for save in unseen)
-        self.compare.load(*self._earlier_changes(save) for save in unseen)
+        self._compare.load_received(_merge_question(save) for save in unseen)
+        self._compare.load(*self._earlier_changes(save) for save in unseen)
         self._copies.preload(unseen)
 
         for save in unseen:
@@ -96,7 +96,7 @@ class MadeVersions:
             made_here[version] = replace(made_here[version], is_committed=True)
 
     def _added_by(self, save: Save) -> set[str]:
-        return self.compare.added(save.start, save.file, save.follows)
+        return self._compare.added(save.start, save.file, save.follows)
 
     def _unlisted_versions(self, save: Save) -> set[str]:
         """Return the versions that a save adds, and that the table lacks."""
@@ -104,12 +104,12 @@ class MadeVersions:
 
     def _earlier_changes(self, save: Save) -> list[Change]:
         """Return the file's change at each unmerged commit that the save was made on."""
-        return self.compare.history(save.start, save.follows, save.file.path)
+        return self._compare.history(save.start, save.follows, save.file.path)
 
     def _add(self, save: Save, versions: set[str]) -> None:
         """Add those ``versions`` of a save to the table that are not merged."""
         made = self._describe(save)
-        unmerged = self.compare.unmerged(versions, save.file.oid, _merge_question(save))
+        unmerged = self._compare.unmerged(versions, save.file.oid, _merge_question(save))
         if unmerged:
             self.by_path.setdefault(save.file.path, {}).update(dict.fromkeys(unmerged, made))
         # A commit may be merged before any pass has seen it. `drop_merged` would then never report what it replaces.
@@ -118,10 +118,10 @@ class MadeVersions:
             self._note_merged(save.file.path, made)
 
     def _describe(self, save: Save) -> Made:
-        earlier_states = [self.compare.state(change) for change in self._earlier_changes(save)]
+        earlier_states = [self._compare.state(change) for change in self._earlier_changes(save)]
         builds_on = lineage.of(earlier_states, self.of(save.file.path))
-        change = self.compare.net(save.start, save.file)
-        still_in_file = {*self.compare.versions(change), change.before.oid, change.after.oid}
+        change = self._compare.net(save.start, save.file)
+        still_in_file = {*self._compare.versions(change), change.before.oid, change.after.oid}
         return Made(
             at=min(save.at, time.time()),
             blob=save.file.oid,
@@ -139,14 +139,14 @@ class MadeVersions:
         entries = []
         for path, made_here in self.by_path.items():
             entries += [_LedgerEntry(path, version, made) for version, made in made_here.items()]
-        self.compare.load_received(entry.merge_question for entry in entries)
+        self._compare.load_received(entry.merge_question for entry in entries)
         for entry in entries:
-            if not self.compare.unmerged([entry.version], entry.made.blob, entry.merge_question):
+            if not self._compare.unmerged([entry.version], entry.made.blob, entry.merge_question):
                 self._note_merged(entry.path, entry.made)
                 del self.by_path[entry.path][entry.version]
 
     def _note_merged(self, path: str, made: Made) -> None:
-        first_base = self.refs.base(made.bases[0])
+        first_base = self._refs.base(made.bases[0])
         self._on_merged(ReceivedFile(path, first_base.name, made.replaces))
 
 

@@ -14,6 +14,7 @@ from collections.abc import Iterable, Mapping
 from functools import partial
 
 import msgspec
+from msgspec.structs import replace
 
 from synapse_git.agents import agent_names
 from synapse_git.base import repo_paths
@@ -22,8 +23,9 @@ from synapse_git.protocol.alerts import Alert, AlertCause
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.notices import EndCause
 from synapse_hub.lockable import ledger
-from synapse_hub.lockable.changes import ClaimPath
+from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath
 from synapse_hub.lockable.ledger import ClaimEnd, Ledger
+from synapse_hub.lockable.present_work import PresentWork
 
 _FORMAT = Format(version=1, max_bytes=64 << 20)
 
@@ -71,7 +73,7 @@ def migrate(state: str, alerts: Iterable[Alert], namespaces: Mapping[str, str], 
 
 
 def _lost(alert: Alert, namespace: str) -> ClaimEnd:
-    """Make up the claim that an alert tells of. Its versions are unknown, and are filled in at the first pass."""
+    """Make up the claim that an alert tells of. Its versions are unknown until the first pass calls `with_versions`."""
     claim = Claim(
         task_id="lost",
         namespace=namespace,
@@ -85,3 +87,11 @@ def _lost(alert: Alert, namespace: str) -> ClaimEnd:
         lease_expires_at=alert.at,
     )
     return ClaimEnd(claim, time.time(), EndCause.FORCED, versions=None, notice=alert.advice)
+
+
+def with_versions(end: ClaimEnd, present: PresentWork) -> ClaimEnd:
+    """Give a migrated end the versions that its unclaimed files have now. Return any other end as it is."""
+    if end.versions is not None:
+        return end
+    unclaimed = ClaimsByPath(present.claims).outside(present.versions)
+    return replace(end, versions=ClaimsByPath([end.claim]).within(unclaimed))

@@ -10,14 +10,14 @@ from collections.abc import Callable, Collection, Sequence
 
 from synapse_git.repo import checkout
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.lockable import candidates, own_changes, uncommitted_changes
+from synapse_hub.lockable import uncommitted_changes
 from synapse_hub.lockable.branches import CloneRefs
 from synapse_hub.lockable.candidates import ChangeCandidate
 from synapse_hub.lockable.changes import ClonePlace, UnmergedChange, Where
 from synapse_hub.lockable.checkout_files import CheckoutFiles, Listing, NoListing
+from synapse_hub.lockable.clone_view import CloneView
 from synapse_hub.lockable.edits import UncommittedFile
 from synapse_hub.lockable.hints import CheckoutHints
-from synapse_hub.lockable.making import MadeVersions
 from synapse_hub.lockable.scope import ObservedFiles
 from synapse_hub.lockable.uncommitted_changes import EditedCheckout, UncommittedChanges
 from synapse_hub.lockable.unmerged_commits import BasedCommit
@@ -57,7 +57,7 @@ class ObservedCheckout:
         self.files = None
         self._stamp = None
 
-    def update(self, made: MadeVersions, hints: CheckoutHints) -> None:
+    def update(self, view: CloneView, hints: CheckoutHints) -> None:
         """Bring `changes` up to date, and add new versions to the ledger."""
         files = self._open_files()
         if files and hints.is_empty and self._stamp == files.stamp():
@@ -70,26 +70,22 @@ class ObservedCheckout:
         # A running commit has locked the index, so its files come from its hook. They count even without a listing.
         being_committed = [UncommittedFile(file, time.time()) for file in hints.committing]
         known_blobs = {change.file.oid for change in self.changes} | {file.oid for file in hints.committing}
-        match files.read(made.refs, self.head, hints, known_blobs):
+        match files.read(view.refs, self.head, hints, known_blobs):
             case Listing(edits, stamp):
-                self.changes, self.merged_paths = self._compare(files, [*edits, *being_committed], made)
+                self.changes, self.merged_paths = self._compare(files, [*edits, *being_committed], view)
                 self._stamp = stamp
             case NoListing.BUSY:
-                self._add(self._compare(files, being_committed, made).changes)
+                self._add(self._compare(files, being_committed, view).changes)
             case NoListing.UNREADABLE:
                 self._mark_unseen()
-                self._add(self._compare(files, being_committed, made).changes)
+                self._add(self._compare(files, being_committed, view).changes)
 
-    def planned(self, made: MadeVersions, paths: Collection[str], at: float) -> list[UnmergedChange]:
+    def planned(self, view: CloneView, paths: Collection[str], at: float) -> list[UnmergedChange]:
         """Return the changes that an edit of the lockable ``paths`` would make ``at`` a Unix time."""
-        place = self._place(made.refs, Where.ANNOUNCED)
-        planned = []
-        for path in paths:
-            file = made.compare.file_in(self.head.commit, path)
-            in_head = candidates.compared(made, ChangeCandidate(self.head, file, place, is_lockable=True))
-            uncommitted = [change for change in self.changes if change.git_path == path]
-            planned.append(own_changes.announced(in_head, uncommitted, at))
-        return planned
+        place = self._place(view.refs, Where.ANNOUNCED)
+        files = [view.compare.file_in(self.head.commit, path) for path in paths]
+        in_head = [ChangeCandidate(self.head, file, place, is_lockable=True) for file in files]
+        return view.planned(in_head, self.changes, at)
 
     @property
     def here(self) -> Checkout | None:
@@ -113,14 +109,12 @@ class ObservedCheckout:
             self.files = CheckoutFiles(self._open_checkout(root), self._git_dir, self._observed)
         return self.files
 
-    def _compare(
-        self, files: CheckoutFiles, edits: Sequence[UncommittedFile], made: MadeVersions
-    ) -> UncommittedChanges:
+    def _compare(self, files: CheckoutFiles, edits: Sequence[UncommittedFile], view: CloneView) -> UncommittedChanges:
         # Describing the place gives the checkout an id, which one without edits does not need.
         if not edits:
             return UncommittedChanges(changes=[], merged_paths=set())
-        edited = EditedCheckout(self._place(made.refs, Where.CHECKOUT), self.head, files.attributes, edits)
-        return uncommitted_changes.find(edited, self._observed, made)
+        edited = EditedCheckout(self._place(view.refs, Where.CHECKOUT), self.head, files.attributes, edits)
+        return uncommitted_changes.find(edited, self._observed, view)
 
     def _place(self, refs: CloneRefs, where: Where) -> ClonePlace:
         return refs.place(where, refs.heads[self._git_dir], self.head, self.here)

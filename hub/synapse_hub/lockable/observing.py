@@ -19,6 +19,7 @@ from synapse_hub.lockable.changes import UnmergedChange
 from synapse_hub.lockable.clone_caches import CloneCaches
 from synapse_hub.lockable.clone_checkouts import CloneCheckouts
 from synapse_hub.lockable.clone_commits import CloneCommits
+from synapse_hub.lockable.clone_view import CloneView
 from synapse_hub.lockable.edits import GitIsWriting
 from synapse_hub.lockable.hints import Hints
 from synapse_hub.lockable.ledger import CloneLedger
@@ -73,25 +74,25 @@ class Clone:
         changes = []
         # Without a main branch, there is nothing that a change could be merged into.
         if refs.mainlines.main:
-            made = self._made_versions(refs)
+            view = self._view(refs)
             # The order matters. Uncommitted versions build on those of commits, and a branch has a change only if the
             # ledger knows its version.
-            self._commits.learn_versions(made)
-            self.checkouts.update(made, hints)
-            changes = self._commits.read_stashes_and_branches(made)
+            self._commits.learn_versions(view)
+            self.checkouts.update(view, hints)
+            changes = self._commits.read_stashes_and_branches(view)
         self._committed = _CommittedChanges(changes, refs, self._observed.scope)
         return self._committed
 
     def _read_what_has_changed(self, hints: Hints) -> _CommittedChanges:
         """Do as `_read_all` does, but skip the commits if no ref has moved."""
         if committed := self._committed_if_valid():
-            self.checkouts.update(self._made_versions(committed.refs), hints)
+            self.checkouts.update(self._view(committed.refs), hints)
         else:
             committed = self._read_all(hints)
         # A save may not have been reported yet. So look at a file in every checkout before its change counts as gone.
         if gone := _paths(self.ledger.changes) - _paths(committed.changes + self.checkouts.changes()):
             as_if_saved = hints._replace(saved=dict.fromkeys(self.checkouts.by_git_dir, gone))
-            self.checkouts.update(self._made_versions(committed.refs), as_if_saved)
+            self.checkouts.update(self._view(committed.refs), as_if_saved)
         return committed
 
     def _committed_if_valid(self) -> _CommittedChanges | None:
@@ -100,8 +101,9 @@ class Clone:
             return committed
         return None
 
-    def _made_versions(self, refs: CloneRefs) -> MadeVersions:
-        return MadeVersions(self.ledger.made, refs, self._caches.comparer(refs), on_merged=self._merged.append)
+    def _view(self, refs: CloneRefs) -> CloneView:
+        compare = self._caches.comparer(refs)
+        return CloneView(refs, compare, MadeVersions(self.ledger.made, refs, compare, on_merged=self._merged.append))
 
     # ---- what the last pass has found ----
 
@@ -128,7 +130,7 @@ class Clone:
         if not self.refs or not checkout:
             return []
         with closing(self._caches):
-            return checkout.planned(self._made_versions(self.refs), paths, at)
+            return checkout.planned(self._view(self.refs), paths, at)
 
 
 def _paths(changes: Iterable[UnmergedChange]) -> set[str]:

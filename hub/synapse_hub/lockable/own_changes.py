@@ -1,4 +1,4 @@
-"""Describe this machine's part in a changed file as an `UnmergedChange`. Start at `made`.
+"""Describe this machine's part in a changed file as an `UnmergedChange`. Start at `of`.
 
 The change says which versions are ours, what they descend from, and whether the base branch has moved past them.
 
@@ -40,54 +40,64 @@ class FileHistory(NamedTuple):
         return not (has_blob_of_base or has_versions_of_base)
 
 
-class ComparedFile(NamedTuple):
-    """A ``file`` in one ``place``, with all that Git and the ledger know about it."""
+class FileFacts(NamedTuple):
+    """A ``file`` in one ``place``, as Git has it.
+
+    ``unmerged_versions`` are those that the place adds to the file, whoever made them, and that the base branch lacks.
+    """
 
     path: ClaimPath
     file: ReportedFile
     place: ClonePlace
     is_lockable: bool
+    unmerged_versions: Collection[VersionId]
     history: FileHistory
-    made_here: MadeHere
+
+    @property
+    def git_path(self) -> str:
+        return self.file.version.path
 
 
-def made(compared: ComparedFile, own_versions: Collection[VersionId]) -> UnmergedChange:
-    """Return the change of a file whose unmerged ``own_versions`` were made in this clone."""
-    history, made_here = compared.history, compared.made_here
+def of(facts: FileFacts, made_here: MadeHere) -> UnmergedChange | None:
+    """Return this machine's change of a file, or None if none of its unmerged versions was made in this clone."""
+    own_versions = frozenset(version for version in facts.unmerged_versions if version in made_here)
+    if not own_versions:
+        return None
     made_on = lineage.made_on(own_versions, made_here)
-    includes = _includes(compared)
-    added_by_others = history.now.versions.difference(made_here, made_on)
+    includes = _includes(facts.history, made_here)
+    added_by_others = facts.history.now.versions.difference(made_here, made_on)
     return UnmergedChange(
-        path=compared.path,
-        file=compared.file,
-        place=compared.place,
-        versions=frozenset(own_versions),
+        path=facts.path,
+        file=facts.file,
+        place=facts.place,
+        versions=own_versions,
         made_on=made_on,
         includes=includes,
         made_at=max(made_here[version].at for version in own_versions),
-        is_outdated=history.is_outdated(includes),
+        is_outdated=facts.history.is_outdated(includes),
         is_mixed=bool(added_by_others),
-        is_lockable=compared.is_lockable,
+        is_lockable=facts.is_lockable,
     )
 
 
-def announced(in_head: ComparedFile, uncommitted: Iterable[UnmergedChange], at: float) -> UnmergedChange:
+def announced(
+    in_head: FileFacts, made_here: MadeHere, uncommitted: Iterable[UnmergedChange], at: float
+) -> UnmergedChange:
     """Return the change that an edit would make ``at`` a Unix time, on top of the file's ``uncommitted`` changes."""
-    includes = _includes(in_head).union(*(change.includes for change in uncommitted))
+    includes = _includes(in_head.history, made_here).union(*(change.includes for change in uncommitted))
     return UnmergedChange(
         path=in_head.path,
         file=in_head.file,
         place=in_head.place,
         # The edit's content is not known yet, so its time stands in for its version.
         versions=frozenset({f"{at}"}),
-        made_on=lineage.of(in_head.history.unmerged_states, in_head.made_here),
+        made_on=lineage.of(in_head.history.unmerged_states, made_here),
         includes=includes,
         made_at=at,
         is_outdated=in_head.history.is_outdated(includes),
     )
 
 
-def _includes(compared: ComparedFile) -> Lineage:
+def _includes(history: FileHistory, made_here: MadeHere) -> Lineage:
     """Return all that a file has or has had, from its merge base on."""
-    history = compared.history
-    return lineage.of(history.unmerged_states, compared.made_here) | {history.at_merge_base, history.now.blob}
+    return lineage.of(history.unmerged_states, made_here) | {history.at_merge_base, history.now.blob}

@@ -14,8 +14,9 @@ from synapse_hub.lockable import ledger_updates, plan
 from synapse_hub.lockable.changes import ClaimPath, UnmergedChange
 from synapse_hub.lockable.known_claims import ProjectClaims
 from synapse_hub.lockable.ledger import Ledger, VersionsByPath
-from synapse_hub.lockable.ledger_updates import PresentWork, versions_of
+from synapse_hub.lockable.ledger_updates import versions_of
 from synapse_hub.lockable.owner import OwnersWord
+from synapse_hub.lockable.present_work import PresentWork
 from synapse_hub.lockable.project_state import ProjectState
 
 

@@ -11,17 +11,22 @@ import os
 import time
 from collections.abc import Collection, Mapping
 
-from msgspec.structs import replace
-
-from synapse_git.base import os_paths, repo_paths
+from synapse_git.base import os_paths
 from synapse_git.claimed_work.report import WorkReport
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.claim import Claim, TaskKey, machine_of
 from synapse_hub.core.commands import ReleaseClaim
-from synapse_hub.core.notices import EndCause
 from synapse_hub.event_loop import EventLoop
-from synapse_hub.lockable import claim_reasons, commit_hooks, foresight, merge_proofs, merge_records, migrations
+from synapse_hub.lockable import (
+    claim_reasons,
+    commit_hooks,
+    foresight,
+    merge_proofs,
+    merge_records,
+    migrations,
+    releases,
+)
 from synapse_hub.lockable.branches import CloneBases
 from synapse_hub.lockable.changes import ClaimPath, listed_paths
 from synapse_hub.lockable.foresight import Foreseen
@@ -39,7 +44,7 @@ class Reconciler:
         self._projects = ReconciledProjects(services, loop, around, state)
         hub = services.hub
         namespaces = {os.path.realpath(entry.repository): entry.namespace for entry in hub.state.worktrees.values()}
-        migrations.migrate(state, around.alerts(namespaces.keys()), namespaces, time.time() - hub.now())
+        migrations.migrate(state, around.alerts(namespaces.keys()), namespaces, clock_ahead_s=time.time() - hub.now())
         hub.subscribe(self._projects.on_events)
 
     # ---- wakes ----
@@ -133,15 +138,7 @@ class Reconciler:
 
     def before_release(self, command: ReleaseClaim, claim: Claim) -> None:
         """Keep the files that somebody on this machine is about to release from being claimed again."""
-        project = self._projects.get(claim.namespace)
-        if not project or not project.state.clones.with_lockable or not _gives_up_changes(command, claim):
-            return
-        # A `synapse-git run` may have written a file just now.
-        project.worker.note_missed_saves()
-        project.worker.wait_until_finished(wait_s())
-        cause = EndCause.FORCED if command.force else EndCause.RELEASED
-        project.state.note_end(_released_part(command, claim), cause)
-        project.state.save()
+        releases.before_release(self._projects, command, claim)
 
     def is_proved(self, claim: Claim) -> bool:
         """Return true if this machine has found all files of a lockable claim merged, by its present report."""
@@ -176,20 +173,3 @@ class Reconciler:
             merged = self.lockable(here, merge_proofs.arrived(report, here.common_dir, base.commit))
             no_replaced_versions = dict.fromkeys(merged, ())
             merge_records.record(state.owner, here, report.base, base.commit, no_replaced_versions)
-
-
-def _gives_up_changes(command: ReleaseClaim, claim: Claim) -> bool:
-    """Return true if, after this release, this machine must not claim the files again for their present changes."""
-    is_colleagues = bool(machine_of(claim.holder))
-    if is_colleagues:
-        return False
-    if command.force:
-        return True
-    # When a typed claim is released, its changed lockable files get a lockable claim instead.
-    return claim.is_lockable and command.agent == claim.holder
-
-
-def _released_part(command: ReleaseClaim, claim: Claim) -> Claim:
-    if not command.paths:
-        return claim
-    return replace(claim, paths=tuple(repo_paths.paths_to_wire(command.paths)))

@@ -77,8 +77,11 @@ class ObservedFiles:
         for base, paths in paths_by_base.items():
             self._attributes.lockable(paths, base, base, None)
 
-    def counts(self, save: Save) -> bool:
-        """Return true if a save may make versions. One from before the clone joined its project usually may not."""
+    def counting(self, saves: Iterable[Save]) -> list[Save]:
+        """Return the saves that may make versions. One from before the clone joined its project usually may not."""
+        return [save for save in saves if self._counts(save)]
+
+    def _counts(self, save: Save) -> bool:
         # A commit's time is in whole seconds.
         if save.at >= int(self._ledger.joined_at):
             return True

@@ -26,8 +26,10 @@ class StepOrder:
         urgent_reports = [step for step in steps.reports if step.is_urgent]
         return self._untried(steps.proved) or self._untried(steps.takes) or self._untried(urgent_reports)
 
-    def next_other(self, steps: ClaimSteps) -> Sequence[ClaimStep]:
-        """Return the next steps to send once no urgent one is left."""
+    def next_any(self, steps: ClaimSteps) -> Sequence[ClaimStep]:
+        """Return the next steps to send, urgent or not."""
+        if urgent := self.next_urgent(steps):
+            return urgent
         # A freed file returns to its earlier holder, unless her part was dropped first.
         return self._untried(steps.drops) or self._untried(steps.frees) or self._untried(steps.reports)
 

@@ -11,12 +11,13 @@ from msgspec.structs import replace
 
 from synapse_git.repo import operations
 from synapse_git.repo.blob_patches import SavedFile
-from synapse_hub.lockable import candidates
+from synapse_git.repo.file_versions import FileVersion
 from synapse_hub.lockable.attributes import Lookup
 from synapse_hub.lockable.candidates import ChangeCandidate
 from synapse_hub.lockable.changes import ClonePlace, UnmergedChange, Where
+from synapse_hub.lockable.clone_view import CloneView
+from synapse_hub.lockable.comparing import FileComparer, MergeQuestion
 from synapse_hub.lockable.edits import UncommittedFile
-from synapse_hub.lockable.making import MadeVersions
 from synapse_hub.lockable.saves import Save
 from synapse_hub.lockable.scope import ObservedFiles
 from synapse_hub.lockable.unmerged_commits import BasedCommit
@@ -41,7 +42,7 @@ class UncommittedChanges(NamedTuple):
     merged_paths: set[str]
 
 
-def find(checkout: EditedCheckout, observed: ObservedFiles, made: MadeVersions) -> UncommittedChanges:
+def find(checkout: EditedCheckout, observed: ObservedFiles, view: CloneView) -> UncommittedChanges:
     """Add the versions of the ``observed`` edits to the ledger, and return their changes."""
     start = checkout.start
     is_lockable = observed.select(start, {edit.file.path for edit in checkout.edits}, checkout.attributes)
@@ -56,13 +57,26 @@ def find(checkout: EditedCheckout, observed: ObservedFiles, made: MadeVersions) 
         place = checkout.place if edit.is_on_disk else in_index
         edited.append(ChangeCandidate(start, edit.file, place, is_lockable[edit.file.path], follows))
 
-    with made.compare.reading_from_disk(_unstored_blobs(checkout.place.root, edits)):
-        made.learn([save for save in saves if observed.counts(save)])
+    with view.compare.reading_from_disk(_unstored_blobs(checkout.place.root, edits)):
+        view.made.learn(observed.counting(saves))
         # A file that is being committed is also staged, so it may be listed twice.
-        changes = list(dict.fromkeys(candidates.changes(made, edited)))
+        changes = list(dict.fromkeys(view.changes(edited)))
         changed_paths = {change.git_path for change in changes}
-        without_change = [candidate for candidate in edited if candidate.file.path not in changed_paths]
-        return UncommittedChanges(changes, candidates.merged_paths(made.compare, without_change))
+        other_files = [edit.file for edit in edits if edit.file.path not in changed_paths]
+        return UncommittedChanges(changes, _merged_paths(view.compare, start, other_files))
+
+
+def _merged_paths(compare: FileComparer, start: BasedCommit, files: Sequence[FileVersion]) -> set[str]:
+    """Return the paths of the ``files`` that have versions, all of which the base branch has received."""
+    compare.load(compare.net(start, file) for file in files)
+    compare.load_received(MergeQuestion.since_fork(start, file.path) for file in files)
+    is_merged: dict[str, bool] = {}
+    for file in files:
+        versions = compare.versions(compare.net(start, file))
+        unmerged = compare.unmerged(versions, file.oid, MergeQuestion.since_fork(start, file.path))
+        # The disk and the index may each have their own file for a path. Both must be merged.
+        is_merged[file.path] = is_merged.get(file.path, True) and bool(versions) and not unmerged
+    return {path for path, merged in is_merged.items() if merged}
 
 
 def _unstored_blobs(root: str, edits: Sequence[UncommittedFile]) -> Mapping[str, SavedFile | None]:

@@ -15,6 +15,7 @@ from synapse_hub.lockable.alerts import FileAtRisk, OwnersVersions
 from synapse_hub.lockable.changes import Where
 from synapse_hub.lockable.known_claims import ProjectClaims
 from synapse_hub.lockable.ledger import ClaimEnd, Ledger
+from synapse_hub.lockable.present_work import PresentWork
 from tests.hub.lockable.examples import change, claim
 from tests.model_based.takeovers import ANA, BEN
 
@@ -48,7 +49,7 @@ def test_the_forced_end_of_a_typed_claim_outlasts_a_later_lockable_claim(typed_p
     typed, later = claim(ANA, *typed_paths, task_id="typed"), claim(ANA, "art/a", epoch=2)
     kept = [replace(ends.of_part(typed, EndCause.FORCED, versions, [typed], now=0.0), notice="taken away")]
     for _ in range(5):
-        kept = end_pruning.still_relevant(kept, [later], versions, versions.keys(), now=1000.0)
+        kept = end_pruning.still_relevant(kept, PresentWork([later], versions), now=1000.0)
     assert len(kept) <= 2
     assert silencing.silenced(kept, [later]) == {"art/a": {"a1"}}
 

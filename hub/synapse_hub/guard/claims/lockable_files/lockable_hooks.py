@@ -5,10 +5,10 @@ second change on the branch banner could not be merged either. Nor could a chang
 edit is refused once in these cases. The package `lockable` takes the claims.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 
-from synapse_git.base import path_lists, repo_paths, texts
+from synapse_git.base import path_lists
 from synapse_git.history.lines import writers
 from synapse_git.history.recording.recorder import RecordedChange
 from synapse_git.protocol.alerts import AlertCause
@@ -16,14 +16,14 @@ from synapse_git.repo import git, lockable_files, operations, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.guard.claims.checking import proposed_change
-from synapse_hub.guard.claims.lockable_files import alerts
+from synapse_hub.guard.claims.lockable_files import alerts, edit_objections
 from synapse_hub.guard.claims.lockable_files.alerts import Alerts
-from synapse_hub.guard.denial import Denied, Explanation
+from synapse_hub.guard.claims.lockable_files.edit_objections import Objection
+from synapse_hub.guard.denial import Denied
 from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.transport.hook_call import HookCall
-from synapse_hub.lockable.alerts import describe, describe_absent
 from synapse_hub.lockable.foresight import Foreseen
 from synapse_hub.lockable.reconciler import Reconciler
 
@@ -42,17 +42,18 @@ class LockableHooks:
 
         Raises: Denied, if the checkout lacks an unmerged change or a newer version, and the agent does not know that.
         """
-        in_real_case = [path.removeprefix(f"{here.prefix}/") for path in Spelling(here).all(paths)]
-        lockable = lockable_files.not_ignored(here, self._reconciler.lockable(here, in_real_case))
+        git_paths = [path.removeprefix(f"{here.prefix}/") for path in Spelling(here).all(paths)]
+        lockable = lockable_files.not_ignored(here, self._reconciler.lockable(here, git_paths))
         if not lockable:
             return []
         foreseen = self._reconciler.foresee(here, lockable)
         if foreseen is None:
             self._sessions.notices.add(agent, _describe_unchecked(lockable))
-        else:
-            self._check_rivals(agent, here, foreseen)
-            self._check_newer_versions(agent, here, foreseen)
-            self._check_absent_holders(agent, foreseen)
+            return lockable
+        outdated = [edit for edit in foreseen if edit.newer is not None]
+        self._refuse_once(agent, edit_objections.rivals(here.root, foreseen))
+        self._refuse_once(agent, edit_objections.newer_versions(here.root, self._not_begun(agent, here, outdated)))
+        self._refuse_once(agent, edit_objections.absent_holders(foreseen))
         return lockable
 
     def takeable(self, here: Checkout, paths: Collection[str]) -> set[str]:
@@ -85,47 +86,19 @@ class LockableHooks:
         about_commit = [alert for alert in shown if alert.path in lockable and alert.cause is not AlertCause.HELD]
         return [f"warning: {text}" for text in alerts.describe(about_commit, here)]
 
-    def _check_rivals(self, agent: str, here: Checkout, foreseen: Sequence[Foreseen]) -> None:
-        paths_by_place: dict[str, list[str]] = {}
-        for one in foreseen:
-            if one.rival:
-                paths_by_place.setdefault(describe(one.rival), []).append(one.change.git_path)
-        for place, paths in paths_by_place.items():
-            if self._is_news(agent, [f"rival {here.root} {path} {place}" for path in paths]):
-                files, root = path_lists.few(paths), repo_paths.show(here.root)
-                reason = f"the lockable {files} has unmerged work {place}, which {root} lacks"
-                advice = "Change it where that work is, or after the work is merged. Otherwise tell the user."
-                repeat = "Repeat the call only if the user has given that work up."
-                raise Denied(Explanation(reason, (advice,), notes=(repeat,), code="SCOPE_CONFLICT"))
+    def _not_begun(self, agent: str, here: Checkout, edits: Sequence[Foreseen]) -> list[Foreseen]:
+        """Leave out the edits of files in which the agent has uncommitted changes already."""
+        states = self._work.states(here, [edit.change.git_path for edit in edits])
+        begun = {path for path, state in states.items() if agent in writers.names(state.ownership.owners)}
+        return [edit for edit in edits if edit.change.git_path not in begun]
 
-    def _check_newer_versions(self, agent: str, here: Checkout, foreseen: Sequence[Foreseen]) -> None:
-        """Refuse the agent's first change of an outdated file, once for each newer version."""
-        outdated = {one.change.git_path: one for one in foreseen if one.newer is not None}
-        for path, state in self._work.states(here, [*outdated]).items():
-            if agent in writers.names(state.ownership.owners):
-                del outdated[path]
-        if self._is_news(agent, [f"outdated {here.root} {path} {one.newer}" for path, one in outdated.items()]):
-            base = next(iter(outdated.values())).change.place.base
-            reason = f"{base.shown} has a newer version of {path_lists.few([*outdated])}, which is lockable"
-            advice = f"Get it before you edit:  cd {texts.shell(here.root)} && {base.command}"
-            raise Denied(
-                Explanation(reason, (advice,), notes=("Repeat the call only to change the old version anyway.",))
-            )
-
-    def _check_absent_holders(self, agent: str, foreseen: Sequence[Foreseen]) -> None:
-        for holder in {one.absent_holder for one in foreseen} - {""}:
-            paths = [one.change.git_path for one in foreseen if one.absent_holder == holder]
-            if self._is_news(agent, [f"absent {holder} {path}" for path in paths]):
-                advice = "Tell the user. Repeat the call to go on from the version that you have."
-                raise Denied(Explanation(describe_absent(holder, paths), (advice,)))
-
-    def _is_news(self, agent: str, subjects: list[str]) -> bool:
-        """Return true unless the agent was told of all these subjects, and remember that it is told now."""
+    def _refuse_once(self, agent: str, objections: Iterable[Objection]) -> None:
+        """Raise `Denied` for the first objection that is news to the agent, and remember that it was told."""
         notices = self._sessions.notices
-        is_news = not all(notices.has_told(agent, subject) for subject in subjects)
-        if is_news:
-            notices.remember(agent, subjects)
-        return is_news
+        for objection in objections:
+            if not all(notices.has_told(agent, subject) for subject in objection.subjects):
+                notices.remember(agent, objection.subjects)
+                raise Denied(objection.explanation)
 
 
 def _describe_unchecked(paths: Sequence[str]) -> str:
