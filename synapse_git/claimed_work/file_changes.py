@@ -192,7 +192,7 @@ def without_places(its_hunks: Iterable[bytes]) -> list[bytes]:
 def is_merge_of(repository: git.Access, change: Change, original: Change) -> bool:
     """Return true if Git turns ``change.before`` into ``change.after`` by merging ``original``. Both must be text.
 
-    Use this if main has changed the lines above a hunk, so that the digests differ. It starts two Git processes.
+    Use this if main has changed the lines above a hunk, so that the digests differ. Each call starts Git anew.
     """
     blobs = {change.before.oid, change.after.oid, original.before.oid, original.after.oid}
     contents = dict(_read_blobs(repository, blobs))

@@ -12,12 +12,13 @@ line numbers. A "span" is a pair of commits to compare, old and new. A "long-liv
 release/2.1. A "trespass" is a change of a claimed file that is not allowed.
 
 The ``pre-push`` hook, ``check --commits`` and a Git server's hook all use this rule. It asks no hub (our background
-server), and works in a bare repository. No Git process is started per commit or per claim. Functions may raise
-`CheckoutError`.
+server), and works in a bare repository. No Git process is started per commit or per claim, and only the rare trial
+merge starts some per file. Functions may raise `CheckoutError`.
 """
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from functools import cache, partial
 from typing import Any, NamedTuple
 
 import msgspec
@@ -190,6 +191,7 @@ def _compare_digests(repository: git.Access, undecided: Sequence[_Undecided]) ->
     all_changes = {*(change, *allowed) for change, allowed in all_comparisons}
     hunks = file_changes.hunks(repository, all_changes)
     digests = {change: file_changes.digest(change, its_hunks) for change, its_hunks in hunks.items()}
+    is_merge_of = cache(partial(file_changes.is_merge_of, repository))
 
     found = []
     for suspect, comparisons in undecided:
@@ -203,7 +205,7 @@ def _compare_digests(repository: git.Access, undecided: Sequence[_Undecided]) ->
             if not allowed_digests.isdisjoint(file_changes.matching_digests(change, hunks[change])):
                 continue
             lookalikes = [other for other in allowed if _differ_only_in_places(change, other, hunks)]
-            if not any(file_changes.is_merge_of(repository, change, other) for other in lookalikes):
+            if not any(is_merge_of(change, other) for other in lookalikes):
                 refused_paths.append(path)
         if refused_paths:
             found.append(suspect._replace(paths=refused_paths))
