@@ -6,7 +6,7 @@ raise `CheckoutError`.
 
 import os
 import time
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 from functools import cache, cached_property
 from typing import NamedTuple
 
@@ -144,9 +144,10 @@ class CloneRefs(CloneBases):
         fork = commits.fork(commit)
         return BasedCommit(commit, fork, base, names, commits) if fork else None
 
-    def load_bases(self, refs_and_commits: Collection[tuple[str, str]]) -> None:
-        """Prepare many calls of `start` at once."""
-        self._bases.preload(refs_and_commits)
+    def preload_bases(self) -> None:
+        """Prepare the calls of `start` for all created commits and all tips at once."""
+        created = [(NO_REF, commit.id) for commit in self.log.created]
+        self._bases.preload(created + [(tip.ref, tip.commit) for tip in self.tips])
 
     def place(self, where: Where, tip: RefTip, start: BasedCommit, in_checkout: Checkout | None) -> ClonePlace:
         """Describe the place of a change. If no checkout has ``tip``, the place is assigned to ``here``."""

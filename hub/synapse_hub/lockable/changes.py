@@ -30,6 +30,11 @@ def covered_paths(claim: Claim) -> list[ClaimPath]:
     return listed_paths(claim) or [ClaimPath(repo_paths.ROOT)]
 
 
+def lockable_paths(claims: Iterable[Claim]) -> set[ClaimPath]:
+    """Return the files of the lockable ones among ``claims``."""
+    return {*listed_paths(claim) for claim in claims if claim.is_lockable}
+
+
 class ClaimsByPath:
     """Finds the claims on a file. Letter case is ignored, since the machines of a team may differ in it."""
 
@@ -162,3 +167,10 @@ def by_path(changes: Iterable[UnmergedChange]) -> ChangesByPath:
     for change in sorted(changes, key=lambda change: order[change.place.where]):
         grouped.setdefault(change.path, []).append(change)
     return grouped
+
+
+def versions_of(changes: Iterable[UnmergedChange]) -> dict[ClaimPath, frozenset[str]]:
+    versions: dict[ClaimPath, frozenset[str]] = {}
+    for change in changes:
+        versions[change.path] = versions.get(change.path, frozenset()) | change.versions
+    return versions

@@ -20,7 +20,7 @@ log = logging.getLogger("synapse_hub")
 
 
 class Listing(NamedTuple):
-    """The edited ``files`` of a checkout. They are valid for as long as it has the same ``stamp``."""
+    """The edited ``files`` of a checkout. They are valid until its ``stamp`` changes, or another is saved."""
 
     files: list[UncommittedFile]
     stamp: object
@@ -46,8 +46,12 @@ class CheckoutFiles:
         self._observed = observed
         self._edits = Edits(here)
 
+    def forget(self) -> None:
+        """Have the next `read` ask Git about all files."""
+        self._edits = Edits(self.here)
+
     def stamp(self) -> object:
-        """Return a value that changes with HEAD, the index, and each file that was listed."""
+        """Return a value that changes with HEAD, the index, and each file that was found changed on the disk."""
         return self._edits.stamp()
 
     def attributes(self, paths: Collection[str]) -> set[str]:
@@ -74,7 +78,7 @@ class CheckoutFiles:
 
     def _ask_git(self, head: BasedCommit, hints: CheckoutHints, known_blobs: Collection[str]) -> Listing:
         def observed_among(paths: Collection[str]) -> set[str]:
-            return set(self._observed.select(head, paths, self.attributes))
+            return self._observed.select(head, paths, self.attributes).paths
 
         self._edits.ask_git(None if hints.is_thorough else hints.saved)
         files = self._edits.read(observed_among, self._observed.untracked(self._git_dir), known_blobs)

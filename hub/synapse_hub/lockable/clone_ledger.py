@@ -1,7 +1,7 @@
 """Update one clone's entry in the ledger after a pass, and drop what it no longer needs. Start at `store_changes`.
 
 Besides the clone's changes, the entry lists the versions that were made in it, and the files that agents have written.
-An untracked file counts only if it is on that second list. Paths are Git's.
+That second list makes their untracked files count. Paths are Git's.
 """
 
 import os

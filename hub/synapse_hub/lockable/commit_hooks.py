@@ -10,15 +10,15 @@ from collections.abc import Collection
 from synapse_git.repo import ancestry, git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.claim import machine_of
+from synapse_hub.hook_patience import wait_s
 from synapse_hub.lockable import edits
 from synapse_hub.lockable.changes import ClaimsByPath, claim_path
-from synapse_hub.lockable.reconciled_projects import ReconciledProjects, wait_s
+from synapse_hub.lockable.reconciled_projects import ReconciledProjects
 
 
 def claim_staged(projects: ReconciledProjects, here: Checkout, index: git.Access) -> list[str]:
     """Claim the lockable files of the commit, and return them."""
-    clone = projects.ensure_observed(here)
-    if not clone or not refs.head(here.git_dir):
+    if not projects.has_lockable(here) or not refs.head(here.git_dir):
         return []
     staged = edits.staged(index)
     lockable = projects.lockable(here, staged.keys())

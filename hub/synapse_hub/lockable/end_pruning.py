@@ -25,14 +25,14 @@ from synapse_hub.service.team.claim_records import narrowed
 
 def still_relevant(ends: Iterable[ClaimEnd], present: PresentWork, now: float) -> list[ClaimEnd]:
     """Return the parts of ``ends`` that may still silence a version or raise an alert."""
-    real_ends = [*_without_failed_release(end, present, now) for end in ends]
+    real_ends = [*_without_still_held(end, present, now) for end in ends]
     trimmed = [_without_gone_versions(end, present) for end in real_ends]
     parts = [*_split(end, present) for end in trimmed]
     return [part for part in parts if _has_effect(part, present) or _awaits_cause(part, now)]
 
 
-def _without_failed_release(end: ClaimEnd, present: PresentWork, now: float) -> list[ClaimEnd]:
-    """A release is recorded before it is sent. If its claim is still there after a while, the release has failed."""
+def _without_still_held(end: ClaimEnd, present: PresentWork, now: float) -> list[ClaimEnd]:
+    """Drop the paths that the ended claim still has after a while. A release is recorded first, and may then fail."""
     if _is_recent(end, now):
         return [end]
     return _part_outside(end, [claim for claim in present.claims if end.is_of(claim)])
@@ -52,8 +52,8 @@ def _split(end: ClaimEnd, present: PresentWork) -> list[ClaimEnd]:
     A file that the user has claimed again by hand is in neither. She wants it protected, so its end is forgotten.
     """
     later_claims = [claim for claim in present.claims if not end.is_of(claim)]
-    by_new_versions = [claim for claim in later_claims if claim.is_lockable]
-    return [*_dormant_part(end, by_new_versions), *_part_outside(end, later_claims)]
+    lockable_claims = [claim for claim in later_claims if claim.is_lockable]
+    return [*_dormant_part(end, lockable_claims), *_part_outside(end, later_claims)]
 
 
 def _dormant_part(end: ClaimEnd, claims: Iterable[Claim]) -> list[ClaimEnd]:

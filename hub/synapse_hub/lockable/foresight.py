@@ -16,11 +16,12 @@ from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.core.claim import Claim, machine_of
+from synapse_hub.hook_patience import wait_s
 from synapse_hub.lockable import alerts, merge_questions, new_claims
 from synapse_hub.lockable.alerts import OwnersVersions
 from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath, ClonePlace, UnmergedChange
 from synapse_hub.lockable.merge_questions import FileOnBase
-from synapse_hub.lockable.reconciled_projects import ReconciledProjects, wait_s
+from synapse_hub.lockable.reconciled_projects import ReconciledProjects
 
 
 class Foreseen(NamedTuple):
@@ -40,16 +41,23 @@ class Foreseen(NamedTuple):
     absent_holder: str
 
 
-def foresee(projects: ReconciledProjects, here: Checkout, lockable: Collection[str]) -> list[Foreseen] | None:
-    """Find out what an edit of lockable files would be at odds with. Return None if a slow pass prevents that."""
+class Foresight(NamedTuple):
+    """What an edit of some files would do. It is not complete if a slow pass has kept the latest changes unknown."""
+
+    files: list[Foreseen]
+    is_complete: bool
+
+
+def foresee(projects: ReconciledProjects, here: Checkout, lockable: Collection[str]) -> Foresight:
+    """Find out what an edit of lockable files would be at odds with."""
     project = projects.get_or_add(here.namespace())
     state = project.state
     # The watcher may not have reported the last save of these files yet.
     project.worker.note_saved(os.path.realpath(here.git_dir), lockable)
-    project.worker.wait_until_protected(wait_s())
+    is_up_to_date = project.worker.wait_until_protected(wait_s())
     changes = planned_changes(projects, here, lockable)
     if changes is None:
-        return None
+        return Foresight(files=[], is_complete=False)
 
     recorded = merge_questions.ask(state.owner, {FileOnBase.of(change) for change in changes})
     unfetched = merge_questions.unfetched(changes, recorded or {})
@@ -62,7 +70,7 @@ def foresee(projects: ReconciledProjects, here: Checkout, lockable: Collection[s
         rival = alerts.rival(change, state.live.get(change.path, []))
         newer = _newer_blob(here, change, unfetched)
         foreseen.append(Foreseen(change, rival.place if rival else None, newer, absent_holder))
-    return foreseen
+    return Foresight(foreseen, is_complete=is_up_to_date)
 
 
 def _absent_holder(change: UnmergedChange, claims_on_file: Sequence[Claim], away: Collection[str]) -> str:

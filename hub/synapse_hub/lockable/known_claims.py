@@ -49,6 +49,11 @@ class ProjectClaims(NamedTuple):
             return ()
         return tuple(path for path in listed_paths(claim) if path in proved)
 
+    def is_wholly_proved(self, claim: Claim) -> bool:
+        """Return true if all files of ``claim`` are found merged, and its report has not changed since."""
+        has_seen_report = any(seen.key == claim.key and seen.report == claim.report for seen in self.claims)
+        return has_seen_report and set(self.proved_of(claim)) == set(listed_paths(claim))
+
     @property
     def own(self) -> list[Claim]:
         """The claims of this machine that protect files for longer than an edit."""

@@ -1,7 +1,7 @@
 """Store what a machine must remember of a project, because Git and the team's owner cannot tell it later.
 
 The "owner" is the hub that grants the project's claims. A "pass" is one run of the worker that compares this machine's
-unmerged changes with those claims. Each pass updates the `Ledger`, by the rules in `ledger_updates`.
+unmerged changes with those claims. Each pass updates the `Ledger`, in `scanning` and `plan_inputs`.
 """
 
 import os
@@ -36,7 +36,7 @@ class Made(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
 
     Attributes:
         blob: the whole file at that time.
-        bases: the long-lived branches that it may be meant for.
+        bases: the long-lived branches that it may be meant for, the most likely one first.
         fork: the merge base at that time.
         builds_on: the file's versions and blobs in the commits from ``fork`` to HEAD.
         replaces: the part of ``builds_on`` that the saved file no longer has.

@@ -54,7 +54,8 @@ class ObservedCheckout:
 
     def forget_files(self) -> None:
         """Have the next `update` ask Git about all files."""
-        self.files = None
+        if self.files:
+            self.files.forget()
         self._stamp = None
 
     def update(self, view: CloneView, hints: CheckoutHints) -> None:
@@ -114,7 +115,7 @@ class ObservedCheckout:
         if not edits:
             return UncommittedChanges(changes=[], merged_paths=set())
         edited = EditedCheckout(self._place(view.refs, Where.CHECKOUT), self.head, files.attributes, edits)
-        return uncommitted_changes.find(edited, self._observed, view)
+        return uncommitted_changes.find(edited, view)
 
     def _place(self, refs: CloneRefs, where: Where) -> ClonePlace:
         return refs.place(where, refs.heads[self._git_dir], self.head, self.here)

@@ -1,7 +1,7 @@
 """Find the unmerged changes that were made in one clone, and that still exist there. Start at `Clone.observe`.
 
-A change may be in a checkout or its index, which `CloneCheckouts` reads, or in a stash or on a branch, which
-`CloneCommits` reads. The second kind can change only when a ref moves, so most passes read only the checkouts.
+A change may be in a checkout or its index, or else in a stash or on a branch. The second kind does not change with a
+save, so most passes read only the checkouts.
 
 This only reads Git. If that fails, an error is raised, and the ledger's changes stay as they were last seen. Paths are
 Git's.
@@ -13,13 +13,13 @@ from contextlib import closing
 from typing import NamedTuple
 
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.lockable import clone_ledger
+from synapse_hub.lockable import branch_files, clone_ledger, stashed_files
 from synapse_hub.lockable.branches import CloneRefs
 from synapse_hub.lockable.changes import UnmergedChange
 from synapse_hub.lockable.clone_caches import CloneCaches
 from synapse_hub.lockable.clone_checkouts import CloneCheckouts
-from synapse_hub.lockable.clone_commits import CloneCommits
 from synapse_hub.lockable.clone_view import CloneView
+from synapse_hub.lockable.created_commits import CreatedCommits
 from synapse_hub.lockable.edits import GitIsWriting
 from synapse_hub.lockable.hints import Hints
 from synapse_hub.lockable.ledger import CloneLedger
@@ -49,7 +49,7 @@ class Clone:
         self._caches = CloneCaches(here)
         self._observed = ObservedFiles(here, ledger, self._caches.diffs, self._caches.attributes)
         self.checkouts = CloneCheckouts(self._observed, open_checkout)
-        self._commits = CloneCommits(self._caches.diffs, self._observed, self.checkouts)
+        self._created_commits = CreatedCommits()
         self._committed: _CommittedChanges | None = None
         self._merged: list[ReceivedFile] = []
 
@@ -71,17 +71,19 @@ class Clone:
         self._caches.forget_outdated()
         self.checkouts.follow(refs, self.ledger.changes)
         self.refs = refs
-        changes = []
         # Without a main branch, there is nothing that a change could be merged into.
-        if refs.mainlines.main:
-            view = self._view(refs)
-            # The order matters. Uncommitted versions build on those of commits, and a branch has a change only if the
-            # ledger knows its version.
-            self._commits.learn_versions(view)
-            self.checkouts.update(view, hints)
-            changes = self._commits.read_stashes_and_branches(view)
+        changes = self._read_all_places(self._view(refs), hints) if refs.mainlines.main else []
         self._committed = _CommittedChanges(changes, refs, self._observed.scope)
         return self._committed
+
+    def _read_all_places(self, view: CloneView, hints: Hints) -> list[UnmergedChange]:
+        view.refs.preload_bases()
+        view.drop_merged()
+        # Each step adds versions to the ledger that the later ones may build on.
+        self._created_commits.learn(view)
+        self.checkouts.update(view, hints)
+        in_stashes = stashed_files.changes(view)
+        return in_stashes + branch_files.changes(view, self.checkouts)
 
     def _read_what_has_changed(self, hints: Hints) -> _CommittedChanges:
         """Do as `_read_all` does, but skip the commits if no ref has moved."""
@@ -102,8 +104,8 @@ class Clone:
         return None
 
     def _view(self, refs: CloneRefs) -> CloneView:
-        compare = self._caches.comparer(refs)
-        return CloneView(refs, compare, MadeVersions(self.ledger.made, refs, compare, on_merged=self._merged.append))
+        compare, made = self._caches.comparer(refs), MadeVersions(self.ledger.made)
+        return CloneView(refs, self._caches.diffs, compare, self._observed, made, self._merged)
 
     # ---- what the last pass has found ----
 

@@ -10,11 +10,10 @@ import time
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
-from synapse_hub.lockable import ledger_updates, plan
-from synapse_hub.lockable.changes import ClaimPath, UnmergedChange
+from synapse_hub.lockable import claimed_versions, end_pruning, inherited_files, migrations, past_merges, plan
+from synapse_hub.lockable.changes import ClaimPath, UnmergedChange, versions_of
 from synapse_hub.lockable.known_claims import ProjectClaims
 from synapse_hub.lockable.ledger import Ledger, VersionsByPath
-from synapse_hub.lockable.ledger_updates import versions_of
 from synapse_hub.lockable.owner import OwnersWord
 from synapse_hub.lockable.present_work import PresentWork
 from synapse_hub.lockable.project_state import ProjectState
@@ -48,24 +47,32 @@ def prepare(state: ProjectState, word: OwnersWord, facts: PlanFacts) -> None:
 
         for path, replaced in facts.replaced_at_owner.items():
             state.ledger.note_replaced(path, replaced)
-        ledger_updates.prune(state.ledger, present, now)
+        _prune(state.ledger, present, now)
         # While the owner is out of contact, the claims may have ended. A new version then does not count as protected.
         if word.is_current:
-            ledger_updates.note_protected(state.ledger, present.claims, versions)
-            ledger_updates.note_reported(state.ledger, present.claims, changes)
+            state.ledger.protected = claimed_versions.protected(present.claims, versions)
+            state.ledger.reported = claimed_versions.reported(present.claims, changes)
 
         # Other threads read `known` without the lock, so it gets copies of the ledger's fields.
         state.known = ProjectClaims(
             claims=word.claims,
             clock_ahead_s=state.clock_ahead_s(),
             ends=list(state.ledger.ends),
-            replaced=_still_replaced(state.ledger, facts.up_to_date),
+            replaced=past_merges.still_replaced(state.ledger, facts.up_to_date),
             merged=set(state.ledger.merged),
             proved=facts.proved,
             undecided=present.undecided,
             now=now,
         )
         state.live = plan.live_changes([*changes, *facts.announced], state.known)
+
+
+def _prune(ledger: Ledger, present: PresentWork, now: float) -> None:
+    """Drop from the ledger what can no longer affect a plan or an alert."""
+    ends = [migrations.with_versions(end, present) for end in ledger.ends]
+    ledger.ends = end_pruning.still_relevant(ends, present, now)
+    past_merges.prune(ledger, present, now)
+    inherited_files.prune(ledger, present)
 
 
 def _undecided(state: ProjectState, versions: VersionsByPath) -> set[ClaimPath]:
@@ -78,9 +85,3 @@ def _undecided(state: ProjectState, versions: VersionsByPath) -> set[ClaimPath]:
     if is_a_clone_missing or state.clones.has_gaps:
         return state.ledger.inherited - versions.keys()
     return set()
-
-
-def _still_replaced(ledger: Ledger, up_to_date: Sequence[UnmergedChange]) -> VersionsByPath:
-    """Return the replaced versions, except those that somebody has brought back on top of the merged version."""
-    brought_back = versions_of(up_to_date)
-    return {path: record.versions.difference(brought_back.get(path, ())) for path, record in ledger.replaced.items()}

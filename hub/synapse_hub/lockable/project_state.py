@@ -16,10 +16,9 @@ from synapse_hub.core.claim import Claim
 from synapse_hub.core.notices import EndCause
 from synapse_hub.event_loop import EventLoop
 from synapse_hub.lockable import ends, ledger
-from synapse_hub.lockable.changes import ChangesByPath
+from synapse_hub.lockable.changes import ChangesByPath, versions_of
 from synapse_hub.lockable.clones import ProjectClones, ProjectWorktrees
 from synapse_hub.lockable.known_claims import ProjectClaims
-from synapse_hub.lockable.ledger_updates import versions_of
 from synapse_hub.lockable.owner import ProjectOwner
 from synapse_hub.lockable.surroundings import Surroundings
 from synapse_hub.service.scratch_worktrees import is_scratch

@@ -8,28 +8,18 @@ import threading
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
-from synapse_git.base.constants import CLIENT_DEADLINE_SECONDS, HUB_AGENT
-from synapse_git.repo import git, lockable_files, settings
+from synapse_git.base.constants import HUB_AGENT
+from synapse_git.repo import lockable_files, settings
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.events import Event, MessageSent
 from synapse_hub.event_loop import EventLoop
+from synapse_hub.hook_patience import wait_s
 from synapse_hub.lockable.observing import Clone
 from synapse_hub.lockable.project import ProjectReconciler
 from synapse_hub.lockable.project_state import ProjectState
 from synapse_hub.lockable.surroundings import Surroundings
 from synapse_hub.lockable.worker import Worker
 from synapse_hub.service.services import Services
-
-_MAX_WAIT_S = CLIENT_DEADLINE_SECONDS / 4
-
-
-def wait_s() -> float:
-    """Return how long a hook may now wait for a pass. After that, it decides on the known claims.
-
-    A hook may wait several times. So each wait leaves enough of the hook's deadline for its other checks.
-    """
-    spare_s = git.time_left() - _MAX_WAIT_S
-    return min(max(spare_s, 0.0), _MAX_WAIT_S)
 
 
 class ReconciledProject(NamedTuple):
@@ -98,29 +88,34 @@ class ReconciledProjects:
     # ---- a checkout's lockable files ----
 
     def lockable(self, here: Checkout, paths: Collection[str]) -> list[str]:
-        """Return the lockable ``paths``. This may wait for a pass: see `ensure_observed`."""
-        if not paths:
+        """Return the lockable ``paths``. If no pass has seen the checkout, this waits for one."""
+        if not paths or not settings.LOCKABLE.is_on(here.settings):
             return []
-        clone = self.ensure_observed(here)
-        return sorted(clone.checkouts.lockable(here, paths)) if clone else []
+        if not self._ensure_observed(here):
+            # The base branch is not known yet, so the checkout's own attributes decide.
+            return sorted(lockable_files.among(here, paths))
+        clone = self._clone_of(here)
+        return sorted(clone.checkouts.lockable(here, paths)) if clone and clone.has_lockable else []
 
-    def ensure_observed(self, here: Checkout) -> Clone | None:
-        """Return the clone of a checkout, or None if it has no lockable files.
-
-        If the checkout has some that no pass has seen, first register it with the hub, and wait for a pass.
-        """
-        project = self.get(here.namespace())
-        clone = project.state.clones.of(here) if project else None
+    def has_lockable(self, here: Checkout) -> bool:
+        """Return true if a checkout's clone has lockable files. If no pass has seen the checkout, wait for one."""
         if not settings.LOCKABLE.is_on(here.settings):
-            return None
-        is_observed = clone is not None and clone.knows(here)
-        if not is_observed and lockable_files.is_used(here.root, here.git_dir) and here.outer.installed():
-            clone = self._register_and_observe(here)
-        return clone if clone and clone.has_lockable else None
+            return False
+        is_late = not self._ensure_observed(here)
+        clone = self._clone_of(here)
+        return is_late or (clone is not None and clone.has_lockable)
 
-    def _register_and_observe(self, here: Checkout) -> Clone | None:
-        here.namespace(create=True)
+    def _ensure_observed(self, here: Checkout) -> bool:
+        """If a checkout has lockable files that no pass has seen, wait for one. Return false if that pass is late."""
+        clone = self._clone_of(here)
+        if clone and clone.knows(here):
+            return True
+        if not lockable_files.is_used(here.root, here.git_dir) or not here.outer.installed():
+            return True
+        namespace = here.namespace(create=True)
         self._around.register(here)
-        project = self.get_or_add(here.namespace())
-        project.worker.wait_until_protected(wait_s())
-        return project.state.clones.of(here)
+        return self.get_or_add(namespace).worker.wait_until_protected(wait_s())
+
+    def _clone_of(self, here: Checkout) -> Clone | None:
+        project = self.get(here.namespace())
+        return project.state.clones.of(here) if project else None

@@ -18,19 +18,18 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.claim import Claim, TaskKey, machine_of
 from synapse_hub.core.commands import ReleaseClaim
 from synapse_hub.event_loop import EventLoop
+from synapse_hub.hook_patience import wait_s
 from synapse_hub.lockable import (
     claim_reasons,
     commit_hooks,
     foresight,
-    merge_proofs,
-    merge_records,
     migrations,
     releases,
+    typed_claim_merges,
 )
-from synapse_hub.lockable.branches import CloneBases
 from synapse_hub.lockable.changes import ClaimPath, listed_paths
-from synapse_hub.lockable.foresight import Foreseen
-from synapse_hub.lockable.reconciled_projects import ReconciledProjects, wait_s
+from synapse_hub.lockable.foresight import Foresight
+from synapse_hub.lockable.reconciled_projects import ReconciledProjects
 from synapse_hub.lockable.surroundings import Surroundings
 from synapse_hub.service.services import Services
 
@@ -64,7 +63,7 @@ class Reconciler:
         if not namespace or not paths:
             return
         project = self._projects.get_or_add(namespace)
-        # This may make the worker observe the clone, so it comes before `is_observed`.
+        # If no pass has seen the checkout, this call waits for one. So it comes before `is_observed`.
         lockable_by_agents = self.lockable(here, by_agents)
         is_observed = project.state.clones.of(here) is not None
         has_colleagues = any(machine_of(claim.holder) for claim in project.state.known.claims)
@@ -78,8 +77,8 @@ class Reconciler:
         """Return the lockable ``paths``. If no pass has seen the checkout, this may register it and wait for one."""
         return self._projects.lockable(here, paths)
 
-    def foresee(self, here: Checkout, lockable: Collection[str]) -> list[Foreseen] | None:
-        """Find out what an edit of lockable files would be at odds with. Return None if a slow pass prevents that."""
+    def foresee(self, here: Checkout, lockable: Collection[str]) -> Foresight:
+        """Find out what an edit of lockable files would be at odds with."""
         return foresight.foresee(self._projects, here, lockable)
 
     def takeable(self, here: Checkout, paths: Collection[str]) -> set[str]:
@@ -143,11 +142,7 @@ class Reconciler:
     def is_proved(self, claim: Claim) -> bool:
         """Return true if this machine has found all files of a lockable claim merged, by its present report."""
         project = self._projects.get(claim.namespace)
-        if not project:
-            return False
-        known = project.state.known
-        has_seen_report = any(seen.key == claim.key and seen.report == claim.report for seen in known.claims)
-        return has_seen_report and len(known.proved_of(claim)) == len(claim.paths)
+        return project is not None and project.state.known.is_wholly_proved(claim)
 
     def kept_by(self, key: TaskKey) -> Mapping[str, list[str]] | None:
         """Return the branches, files and missing checkouts that keep a lockable claim. None if it is not held here."""
@@ -162,14 +157,5 @@ class Reconciler:
         return claim_reasons.describe(changes)
 
     def record_merge(self, namespace: str, report: WorkReport) -> None:
-        """Tell the owner of the lockable files that are merged, among those in the report of a typed claim."""
-        state = self._projects.get_or_add(namespace).state
-        for clone in state.clones.by_key.values():
-            here = clone.here
-            # The report's base is a branch of the superproject, so a submodule cannot tell what it has received.
-            if not clone.has_lockable or here.prefix:
-                continue
-            base = CloneBases(here).base(report.base)
-            merged = self.lockable(here, merge_proofs.arrived(report, here.common_dir, base.commit))
-            no_replaced_versions = dict.fromkeys(merged, ())
-            merge_records.record(state.owner, here, report.base, base.commit, no_replaced_versions)
+        """Tell the owner of the merged lockable files in the report of a claim from ``synapse-git claim``."""
+        typed_claim_merges.record(self._projects, namespace, report)

@@ -10,8 +10,9 @@ from synapse_git.base import repo_paths
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.commands import ReleaseClaim
 from synapse_hub.core.notices import EndCause
+from synapse_hub.hook_patience import wait_s
 from synapse_hub.lockable.known_claims import is_colleagues
-from synapse_hub.lockable.reconciled_projects import ReconciledProjects, wait_s
+from synapse_hub.lockable.reconciled_projects import ReconciledProjects
 
 
 def before_release(projects: ReconciledProjects, command: ReleaseClaim, claim: Claim) -> None:

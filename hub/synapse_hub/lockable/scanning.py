@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable import ledger_updates
+from synapse_hub.lockable import inherited_files, past_merges
 from synapse_hub.lockable.hints import Hints
 from synapse_hub.lockable.ledger import Ledger
 from synapse_hub.lockable.owner import OwnersWord
@@ -30,15 +30,14 @@ def scan(state: ProjectState, word: OwnersWord, hints: Hints) -> None:
     """Read the clones. ``word`` has the project's present claims. Only the project's worker calls this."""
     with state.lock:
         # This comes first, because the targets include the files that it marks.
-        held_here = [claim for claim in word.own_claims if claim.is_lockable]
-        ledger_updates.inherit_unseen(state.ledger, held_here)
+        inherited_files.add_unseen(state.ledger, word.own_claims)
 
         targets = _choose_targets(state.ledger, word.claims)
 
         # Each clone writes its unmerged changes to the ledger by itself, but not the merges that it has found.
         state.clones.observe(state.registered(), hints, targets.files, all_clones=targets.all_clones)
         for clone in state.clones.by_key.values():
-            ledger_updates.note_merged(state.ledger, clone.here, clone.take_merged())
+            past_merges.add(state.ledger, clone.here, clone.take_merged())
 
 
 def _choose_targets(ledger: Ledger, claims_of_all_machines: Sequence[Claim]) -> _ScanTargets:

@@ -34,6 +34,13 @@ class Scope(NamedTuple):
     inherited: frozenset[ClaimPath] = frozenset()
 
 
+class Selection(NamedTuple):
+    """The observed ``paths`` among some files, and those of them that are ``lockable``."""
+
+    paths: set[str]
+    lockable: set[str]
+
+
 class ObservedFiles:
     """Applies a `Scope` to the clone of ``here``. Each pass sets ``scope`` anew."""
 
@@ -44,8 +51,8 @@ class ObservedFiles:
         self._diffs = diffs
         self._attributes = attributes
 
-    def select(self, start: BasedCommit, paths: Collection[str], in_checkout: Lookup | None = None) -> dict[str, bool]:
-        """Map those ``paths`` that are observed to whether they are lockable.
+    def select(self, start: BasedCommit, paths: Collection[str], in_checkout: Lookup | None = None) -> Selection:
+        """Find those ``paths`` that are observed.
 
         The files are those of the commit ``start``, or of a checkout on it whose attributes ``in_checkout`` reads.
         """
@@ -54,8 +61,8 @@ class ObservedFiles:
             own = in_checkout or self._own_attributes(start)
             lockable = self._attributes.lockable(paths, start.base.commit, start.fork, own)
         lost = ClaimsByPath(self.scope.lost)
-        observed = [path for path in paths if path in lockable or lost.covers(claim_path(self._here, path))]
-        return {path: path in lockable for path in observed}
+        observed = {path for path in paths if path in lockable or lost.covers(claim_path(self._here, path))}
+        return Selection(observed, lockable)
 
     def lockable_now(self, here: Checkout, head: BasedCommit | None, paths: Collection[str]) -> set[str]:
         """Return the lockable ``paths`` of a checkout, by its present attributes and by the base of its ``head``."""
@@ -77,8 +84,8 @@ class ObservedFiles:
         for base, paths in paths_by_base.items():
             self._attributes.lockable(paths, base, base, None)
 
-    def counting(self, saves: Iterable[Save]) -> list[Save]:
-        """Return the saves that may make versions. One from before the clone joined its project usually may not."""
+    def since_joining(self, saves: Iterable[Save]) -> list[Save]:
+        """Leave out the saves from before the clone joined its project, unless their file is inherited or lost."""
         return [save for save in saves if self._counts(save)]
 
     def _counts(self, save: Save) -> bool:

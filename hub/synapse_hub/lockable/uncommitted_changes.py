@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from synapse_git.repo import operations
 from synapse_git.repo.blob_patches import SavedFile
 from synapse_git.repo.file_versions import FileVersion
+from synapse_hub.lockable import learning
 from synapse_hub.lockable.attributes import Lookup
 from synapse_hub.lockable.candidates import ChangeCandidate
 from synapse_hub.lockable.changes import ClonePlace, UnmergedChange, Where
@@ -19,7 +20,6 @@ from synapse_hub.lockable.clone_view import CloneView
 from synapse_hub.lockable.comparing import FileComparer, MergeQuestion
 from synapse_hub.lockable.edits import UncommittedFile
 from synapse_hub.lockable.saves import Save
-from synapse_hub.lockable.scope import ObservedFiles
 from synapse_hub.lockable.unmerged_commits import BasedCommit
 
 
@@ -42,11 +42,11 @@ class UncommittedChanges(NamedTuple):
     merged_paths: set[str]
 
 
-def find(checkout: EditedCheckout, observed: ObservedFiles, view: CloneView) -> UncommittedChanges:
-    """Add the versions of the ``observed`` edits to the ledger, and return their changes."""
+def find(checkout: EditedCheckout, view: CloneView) -> UncommittedChanges:
+    """Add the versions of the observed edits to the ledger, and return their changes."""
     start = checkout.start
-    is_lockable = observed.select(start, {edit.file.path for edit in checkout.edits}, checkout.attributes)
-    edits = [edit for edit in checkout.edits if edit.file.path in is_lockable]
+    observed = view.observed.select(start, {edit.file.path for edit in checkout.edits}, checkout.attributes)
+    edits = [edit for edit in checkout.edits if edit.file.path in observed.paths]
 
     # During a merge, what the other side brings is no edit.
     follows = (start.commit, *operations.merged_heads(checkout.place.git_dir))
@@ -55,10 +55,10 @@ def find(checkout: EditedCheckout, observed: ObservedFiles, view: CloneView) -> 
     edited = []
     for edit in edits:
         place = checkout.place if edit.is_on_disk else in_index
-        edited.append(ChangeCandidate(start, edit.file, place, is_lockable[edit.file.path], follows))
+        edited.append(ChangeCandidate(start, edit.file, place, edit.file.path in observed.lockable, follows))
 
     with view.compare.reading_from_disk(_unstored_blobs(checkout.place.root, edits)):
-        view.made.learn(observed.counting(saves))
+        learning.learn(view, view.observed.since_joining(saves))
         # A file that is being committed is also staged, so it may be listed twice.
         changes = list(dict.fromkeys(view.changes(edited)))
         changed_paths = {change.git_path for change in changes}

@@ -10,9 +10,9 @@ from synapse_git.protocol.alerts import AlertCause
 from synapse_hub.core import notices
 from synapse_hub.core.events import MessageSent
 from synapse_hub.core.notices import EndCause
-from synapse_hub.lockable import alerts, end_pruning, ends, ledger_updates, silencing
+from synapse_hub.lockable import alerts, claimed_versions, end_pruning, ends, silencing
 from synapse_hub.lockable.alerts import FileAtRisk, OwnersVersions
-from synapse_hub.lockable.changes import Where
+from synapse_hub.lockable.changes import Where, versions_of
 from synapse_hub.lockable.known_claims import ProjectClaims
 from synapse_hub.lockable.ledger import ClaimEnd, Ledger
 from synapse_hub.lockable.present_work import PresentWork
@@ -23,8 +23,8 @@ from tests.model_based.takeovers import ANA, BEN
 def silenced_by_a_proved_merge(changes, to_merge):
     held = replace(claim(ANA, "a"), report=WorkReport(files=(to_merge.file,)))
     ledger = Ledger(claims=[held])
-    ledger_updates.note_protected(ledger, [held], ledger_updates.versions_of(changes))
-    ledger_updates.note_reported(ledger, [held], changes)
+    ledger.protected = claimed_versions.protected([held], versions_of(changes))
+    ledger.reported = claimed_versions.reported([held], changes)
     message = MessageSent(at=0.0, sender=HUB_AGENT, to=ANA, body=notices.merged_claim(held))
     return silencing.silenced(ends.explained(ends.since(ledger, [], now=0.0), [message]))
 

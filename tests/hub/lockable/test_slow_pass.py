@@ -4,9 +4,13 @@ import shutil
 
 import pytest
 
+from tests.hub.team.hosts import pair
+from tests.hub.team.lockable_gallery import settled, sh, start_gallery
 from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
 from tests.support.waiting import settle
+
+TOO_BUSY = "too busy to check the lockable boat.png"
 
 # Only a pass runs `diff-files` with these options.
 HANGING_GIT = """#!/bin/sh
@@ -17,30 +21,65 @@ exec {git} "$@"
 """
 
 
-@pytest.fixture
-def hang_flag(box):
-    """A pass hangs for as long as this file exists."""
+def install_hanging_git(box):
+    """Return a file. For as long as it exists, a pass of the box's next hub hangs."""
     flag = box.home / "hang"
     wrapper = box.write("git", HANGING_GIT.format(flag=flag, git=shutil.which("git")), cwd=box.home / "bin")
     wrapper.chmod(0o755)
     box.env["PATH"] = box.env["PATH"].replace(":", f":{wrapper.parent}:", 1)
+    return flag
+
+
+@pytest.fixture
+def hang_flag(box):
+    flag = install_hanging_git(box)
     yield flag
     flag.unlink(missing_ok=True)
 
 
-def test_the_agent_is_told_which_check_was_skipped_and_the_other_checks_finish(box, hang_flag, repo):
+@pytest.fixture
+def agent(box, hang_flag, repo):
     box.done("sh", "-ec", "echo '*.png lockable' >.gitattributes; echo boat >boat.png; git add .; git commit -qm boat")
     box.done("synapse-git", "agents", "install", "claude")
-    agent = SimulatedAgent.started(box, route=OwnProcess)
+    started = SimulatedAgent.started(box, route=OwnProcess)
     settle(box)
+    yield started
+    hang_flag.unlink(missing_ok=True)
+    started.exit()
 
+
+@pytest.mark.parametrize("is_first_pass", [False, True])
+def test_the_agent_is_told_which_check_was_skipped_and_the_other_checks_finish(box, hang_flag, agent, is_first_pass):
+    if is_first_pass:
+        box.stop_hub()
     hang_flag.touch()
     edit = agent.append("boat.png")
     assert edit.ok
-    assert "too busy to check the lockable boat.png" in edit.told
+    assert TOO_BUSY in edit.told
 
     hang_flag.unlink()
     settle(box)
     assert "boat.png" in box.done("synapse-git", "status")
-    assert "too busy" not in agent.append("boat.png").told
-    agent.exit()
+    assert TOO_BUSY not in agent.append("boat.png").told
+
+
+def test_the_wait_for_a_colleagues_merge_shares_the_hooks_deadline(box, tmp_path):
+    with pair(box, tmp_path, "--edits", "warn") as (owner, member):
+        hang_flag = install_hanging_git(member)
+        member.stop_hub()
+        member.done("synapse-git", "agents", "install", "claude")
+        start_gallery(owner, member)
+        sh(owner, "git switch -qc dock; echo hers >>dock.png; git commit -qam dock; git push -q origin dock")
+        agent = SimulatedAgent.started(member, route=OwnProcess)
+        assert settled(owner, member) == {"dock.png"}
+
+        hang_flag.touch()
+        try:
+            # A moved ref may have brought the merge of dock.png, so each hook first waits for a pass.
+            sh(member, "git branch other; git update-index --force-write-index")
+            edit = agent.append("boat.png")
+        finally:
+            hang_flag.unlink()
+        agent.exit()
+        assert edit.ok
+        assert TOO_BUSY in edit.told

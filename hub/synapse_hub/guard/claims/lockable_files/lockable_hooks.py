@@ -46,14 +46,13 @@ class LockableHooks:
         lockable = lockable_files.not_ignored(here, self._reconciler.lockable(here, git_paths))
         if not lockable:
             return []
-        foreseen = self._reconciler.foresee(here, lockable)
-        if foreseen is None:
-            self._sessions.notices.add(agent, _describe_unchecked(lockable))
-            return lockable
+        foreseen, is_complete = self._reconciler.foresee(here, lockable)
         outdated = [edit for edit in foreseen if edit.newer is not None]
         self._refuse_once(agent, edit_objections.rivals(here.root, foreseen))
         self._refuse_once(agent, edit_objections.newer_versions(here.root, self._not_begun(agent, here, outdated)))
         self._refuse_once(agent, edit_objections.absent_holders(foreseen))
+        if not is_complete:
+            self._sessions.notices.add(agent, _describe_unchecked(lockable))
         return lockable
 
     def takeable(self, here: Checkout, paths: Collection[str]) -> set[str]:
@@ -104,7 +103,7 @@ class LockableHooks:
 def _describe_unchecked(paths: Sequence[str]) -> str:
     return (
         f"synapse-git: The hub was too busy to check the lockable {path_lists.few(paths)} for newer or unmerged "
-        "versions. Before you commit, look for alerts:  synapse-git status"
+        "versions. If you change it, look for alerts before you commit:  synapse-git status"
     )
 
 

@@ -1,0 +1,27 @@
+"""Keep `Ledger.inherited`: the files that this machine held before any pass had seen their changes.
+
+Say Ana upgrades while she holds logo.psd. The new ledger does not know that she has made its change, which may be old
+or untracked. A pass would find no change of hers, and free the file. So any change keeps an inherited file claimed.
+
+The functions change the ledger in place, so the caller holds its lock. They do no I/O.
+"""
+
+from collections.abc import Iterable
+
+from synapse_hub.core.claim import Claim
+from synapse_hub.lockable.changes import lockable_paths
+from synapse_hub.lockable.ledger import Ledger
+from synapse_hub.lockable.present_work import PresentWork
+
+
+def add_unseen(ledger: Ledger, own: Iterable[Claim]) -> None:
+    """Add the files of this machine's ``own`` lockable claims that no pass has seen."""
+    # Each pass lists all held files in `protected`.
+    seen = ledger.protected.keys()
+    ledger.inherited |= lockable_paths(own) - seen
+
+
+def prune(ledger: Ledger, present: PresentWork) -> None:
+    """Drop the files that are known to have no change."""
+    may_be_changed_unseen = lockable_paths(present.claims).intersection(present.undecided)
+    ledger.inherited &= present.versions.keys() | may_be_changed_unseen

@@ -1,0 +1,40 @@
+"""Keep the ledger's two records of merges. A "version" is the id of one unmerged change of a file.
+
+Ana commits the picture B on a branch, and then C. Only C is merged, by a squash.
+
+- `Ledger.merged` then has the file, so that her claim ends as merged, and not as given up.
+- `Ledger.replaced` has the version B, which needs no claim any more, although main has never had it.
+
+The functions change the ledger in place, so the caller holds its lock. They do no I/O.
+"""
+
+from collections.abc import Iterable
+
+from synapse_git.repo.checkout import Checkout
+from synapse_hub.lockable.changes import UnmergedChange, claim_path, lockable_paths, versions_of
+from synapse_hub.lockable.ledger import KEPT_S, Ledger, VersionsByPath
+from synapse_hub.lockable.making import ReceivedFile
+from synapse_hub.lockable.present_work import PresentWork
+
+
+def add(ledger: Ledger, here: Checkout, files: Iterable[ReceivedFile]) -> None:
+    """Record the merges that the clone of ``here`` has found. `StepSender.report_replaced` tells the team later."""
+    for file in files:
+        path = claim_path(here, file.path)
+        ledger.merged.add(path)
+        ledger.note_replaced(path, file.overwritten, unreported_base=file.base)
+
+
+def prune(ledger: Ledger, present: PresentWork, now: float) -> None:
+    """Forget the merges of the files that are no longer held, and old replaced versions of unchanged files."""
+    ledger.merged &= lockable_paths(present.claims)
+    for path, record in list(ledger.replaced.items()):
+        is_recent = record.at > now - KEPT_S
+        if not is_recent and path not in present.versions:
+            del ledger.replaced[path]
+
+
+def still_replaced(ledger: Ledger, up_to_date: Iterable[UnmergedChange]) -> VersionsByPath:
+    """Return the replaced versions, except those that an ``up_to_date`` change brings back on top of the merged one."""
+    brought_back = versions_of(up_to_date)
+    return {path: record.versions.difference(brought_back.get(path, ())) for path, record in ledger.replaced.items()}
