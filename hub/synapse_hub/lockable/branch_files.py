@@ -9,10 +9,12 @@ Paths are Git's. Functions may raise `CheckoutError`.
 from msgspec.structs import replace
 
 from synapse_git.repo.branch_refs import FETCHED
-from synapse_hub.lockable.branches import CloneRefs, RefTip
+from synapse_hub.lockable import places
+from synapse_hub.lockable.branches import RefTip
 from synapse_hub.lockable.candidates import ChangeCandidate
 from synapse_hub.lockable.changes import ClonePlace, UnmergedChange, Where
 from synapse_hub.lockable.clone_checkouts import CloneCheckouts
+from synapse_hub.lockable.clone_refs import CloneRefs
 from synapse_hub.lockable.clone_view import CloneView
 from synapse_hub.lockable.unmerged_commits import BasedCommit
 
@@ -21,7 +23,7 @@ def changes(view: CloneView, checkouts: CloneCheckouts) -> list[UnmergedChange]:
     """Return the changes of all branches. Call this last in a pass, when the ledger has all versions."""
     if not view.made.by_path:
         return []
-    branches = {tip: based for tip in view.refs.tips if (based := view.refs.start(tip.ref, tip.commit))}
+    branches = {tip: based for tip in view.refs.tips if (based := view.refs.merge_bases.of(tip.ref, tip.commit))}
     view.diffs.load((based.fork, based.commit) for based in branches.values())
     return view.changes(*_candidates(view, checkouts, tip, based) for tip, based in branches.items())
 
@@ -39,7 +41,7 @@ def _candidates(view: CloneView, checkouts: CloneCheckouts, tip: RefTip, based: 
 def _place(refs: CloneRefs, checkouts: CloneCheckouts, tip: RefTip, based: BasedCommit) -> ClonePlace:
     where = Where.FETCHED if tip.ref.startswith(FETCHED) else Where.BRANCH
     checkout = checkouts.by_git_dir.get(tip.git_dir)
-    place = refs.place(where, tip, based, in_checkout=checkout.here if checkout else None)
+    place = places.of(refs, where, tip, based, in_checkout=checkout.here if checkout else None)
     # A colleague's branch can have our version too. Only our own branches are named in a claim's report.
-    is_ours = tip.commit in refs.created or place.branch in refs.pushed_branches
+    is_ours = tip.commit in refs.created_here or place.branch in refs.pushed_branches
     return replace(place, is_ours=is_ours)

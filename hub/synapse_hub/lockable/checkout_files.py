@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from synapse_git.base.errors import SynapseError
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.lockable.branches import CloneRefs
+from synapse_hub.lockable.clone_refs import CloneRefs
 from synapse_hub.lockable.edits import Edits, GitIsWriting, UncommittedFile
 from synapse_hub.lockable.hints import CheckoutHints
 from synapse_hub.lockable.scope import ObservedFiles

@@ -4,7 +4,7 @@ from synapse_git.claimed_work.versions import VersionCache
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.git_objects import GitObjects
 from synapse_hub.lockable.attributes import LockableAttribute
-from synapse_hub.lockable.branches import CloneRefs
+from synapse_hub.lockable.clone_refs import CloneRefs
 from synapse_hub.lockable.comparing import FileComparer
 from synapse_hub.lockable.unmerged_commits import Diffs
 
@@ -20,7 +20,7 @@ class CloneCaches:
 
     def comparer(self, refs: CloneRefs) -> FileComparer:
         """Return a comparer that uses these caches. Call `close` when you are done with it."""
-        return FileComparer(refs, self._objects, self._versions)
+        return FileComparer(refs.bases, self._objects, self._versions)
 
     def forget_outdated(self) -> None:
         """Drop the answers that a fetch or a changed attributes file may have made wrong."""

@@ -9,8 +9,8 @@ from collections.abc import Callable, Collection, Sequence
 
 from synapse_git.repo import temporary_worktrees
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.lockable.branches import CloneRefs
 from synapse_hub.lockable.changes import UnmergedChange
+from synapse_hub.lockable.clone_refs import CloneRefs
 from synapse_hub.lockable.clone_view import CloneView
 from synapse_hub.lockable.hints import Hints
 from synapse_hub.lockable.observed_checkout import ObservedCheckout
@@ -78,12 +78,12 @@ class CloneCheckouts:
 
 def _observed_heads(refs: CloneRefs) -> dict[str, BasedCommit]:
     """Find the base of each checkout's HEAD. A checkout that has none, or is temporary, is left out."""
-    if not refs.mainlines.main:
+    if not refs.has_main:
         return {}
     heads = {}
     for git_dir, tip in refs.heads.items():
         if temporary_worktrees.is_marked(git_dir) or not tip.commit:
             continue
-        if head := refs.start(tip.ref, tip.commit):
+        if head := refs.merge_bases.of(tip.ref, tip.commit):
             heads[git_dir] = head
     return heads

@@ -8,9 +8,9 @@ from typing import NamedTuple
 
 from synapse_git.claimed_work.arrival import Since
 from synapse_hub.lockable import candidates, own_changes
-from synapse_hub.lockable.branches import CloneRefs
 from synapse_hub.lockable.candidates import ChangeCandidate
 from synapse_hub.lockable.changes import UnmergedChange
+from synapse_hub.lockable.clone_refs import CloneRefs
 from synapse_hub.lockable.comparing import FileComparer, MergeQuestion
 from synapse_hub.lockable.ledger import Made
 from synapse_hub.lockable.making import MadeVersions, ReceivedFile
@@ -46,7 +46,7 @@ class CloneView(NamedTuple):
                 self.made.remove(path, version)
 
     def note_merged(self, path: str, made: Made) -> None:
-        likeliest_base = self.refs.base(made.bases[0])
+        likeliest_base = self.refs.bases.named(made.bases[0])
         self.merged.append(ReceivedFile(path, likeliest_base.name, overwritten=made.replaces))
 
     def changes(self, changed_files: Iterable[ChangeCandidate]) -> list[UnmergedChange]:

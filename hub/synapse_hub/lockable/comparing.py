@@ -17,7 +17,7 @@ from synapse_git.claimed_work.versions import VersionCache, change
 from synapse_git.repo.blob_patches import SavedFile
 from synapse_git.repo.file_versions import FileVersion
 from synapse_git.repo.git_objects import GitObjects
-from synapse_hub.lockable.branches import CloneBases
+from synapse_hub.lockable.base_branches import BaseBranches
 from synapse_hub.lockable.lineage import FileState
 from synapse_hub.lockable.unmerged_commits import BasedCommit
 
@@ -36,7 +36,7 @@ class MergeQuestion(NamedTuple):
 class FileComparer:
     """Reads one clone. A ``start`` names the base branch to compare with, and has the merge base ``fork``."""
 
-    def __init__(self, bases: CloneBases, objects: GitObjects, cache: VersionCache) -> None:
+    def __init__(self, bases: BaseBranches, objects: GitObjects, cache: VersionCache) -> None:
         self._bases = bases
         self._objects = objects
         self._cache = cache
@@ -114,7 +114,7 @@ class FileComparer:
         for name in question.bases:
             if not left:
                 break
-            left = self._cache.unmerged(left, blob, self._bases.base(name).commit, question.since)
+            left = self._cache.unmerged(left, blob, self._bases.named(name).commit, question.since)
         return left
 
     def load_received(self, questions: Iterable[MergeQuestion]) -> None:
@@ -122,6 +122,6 @@ class FileComparer:
         by_base_commit = defaultdict[str, set[Since]](set)
         for question in questions:
             for name in question.bases:
-                by_base_commit[self._bases.base(name).commit].add(question.since)
+                by_base_commit[self._bases.named(name).commit].add(question.since)
         for base_commit, of_base in by_base_commit.items():
             self._cache.load_received(base_commit, of_base)

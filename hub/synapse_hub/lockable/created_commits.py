@@ -11,8 +11,9 @@ from typing import NamedTuple
 from synapse_git.claimed_work.file_changes import Change, Span
 from synapse_git.repo.reflogs import CreatedCommit
 from synapse_hub.lockable import learning
-from synapse_hub.lockable.branches import NO_REF, CloneRefs
+from synapse_hub.lockable.clone_refs import CloneRefs
 from synapse_hub.lockable.clone_view import CloneView
+from synapse_hub.lockable.merge_bases import NO_REF
 from synapse_hub.lockable.saves import Save
 from synapse_hub.lockable.unmerged_commits import BasedCommit
 
@@ -67,7 +68,9 @@ class CreatedCommits:
 
 def _own_commits(refs: CloneRefs) -> list[_OwnCommit]:
     """List the commits that were created here, except those that share no history with a base branch."""
-    return [_OwnCommit(logged, based) for logged in refs.log.created if (based := refs.start(NO_REF, logged.id))]
+    return [
+        _OwnCommit(logged, based) for logged in refs.log.created if (based := refs.merge_bases.of(NO_REF, logged.id))
+    ]
 
 
 def _prefetch(view: CloneView, commits: list[_OwnCommit]) -> None:

@@ -46,7 +46,7 @@ def since(ledger: Ledger, present: Sequence[Claim], now: float) -> list[ClaimEnd
         lost_paths = paths_of(claim) - present_paths.get(claim.key, set())
         if part := narrowed(claim, lost_paths):
             end = of_part(part, _guess_cause(claim, now), ledger.protected, present, now)
-            reported = {path: ledger.reported[path] for path in end.protected if path in ledger.reported}
+            reported = {path: ledger.reported[path] for path in end.versions or {} if path in ledger.reported}
             ends.append(replace(end, reported=reported))
     return ends
 

@@ -25,7 +25,7 @@ def learn(view: CloneView, saves: Sequence[Save]) -> None:
 
     # Most saves were seen by an earlier pass, and need no further questions.
     unseen = [save for save in saves if _unlisted_versions(view, save)]
-    copies = CopyFinder(view.compare, view.refs.created)
+    copies = CopyFinder(view.compare, view.refs.created_here)
     _prefetch(view.compare, copies, unseen)
     for save in unseen:
         unlisted = _unlisted_versions(view, save)

@@ -92,11 +92,6 @@ class ClaimEnd(msgspec.Struct, frozen=True):
         return claim.epoch == self.claim.epoch
 
     @property
-    def protected(self) -> VersionsByPath:
-        """``versions``, as far as they are known."""
-        return self.versions or {}
-
-    @property
     def was_lost(self) -> bool:
         """Whether the claim has ended against its holder's will."""
         return bool(self.notice)

@@ -44,7 +44,7 @@ def _proved_in(clone: Clone, claim: Claim) -> list[ClaimPath]:
     # A report leaves out the files of submodules.
     if clone.here.prefix:
         return []
-    base = clone.refs.base(report.base)
+    base = clone.refs.bases.named(report.base)
     # A clone that lacks the reported branch answers with another one.
     if base.name != report.base:
         return []

@@ -41,7 +41,7 @@ def record_from_clones(
         if not of_clone or not clone.refs:
             continue
         with suppress(CheckoutError):
-            base = clone.refs.base(base_name)
+            base = clone.refs.bases.named(base_name)
             is_answered &= record(owner, clone.here, base.name, base.commit, of_clone)
     return is_answered
 

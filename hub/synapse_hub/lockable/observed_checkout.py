@@ -10,11 +10,11 @@ from collections.abc import Callable, Collection, Sequence
 
 from synapse_git.repo import checkout
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.lockable import uncommitted_changes
-from synapse_hub.lockable.branches import CloneRefs
+from synapse_hub.lockable import places, uncommitted_changes
 from synapse_hub.lockable.candidates import ChangeCandidate
 from synapse_hub.lockable.changes import ClonePlace, UnmergedChange, Where
 from synapse_hub.lockable.checkout_files import CheckoutFiles, Listing, NoListing
+from synapse_hub.lockable.clone_refs import CloneRefs
 from synapse_hub.lockable.clone_view import CloneView
 from synapse_hub.lockable.edits import UncommittedFile
 from synapse_hub.lockable.hints import CheckoutHints
@@ -118,4 +118,4 @@ class ObservedCheckout:
         return uncommitted_changes.find(edited, view)
 
     def _place(self, refs: CloneRefs, where: Where) -> ClonePlace:
-        return refs.place(where, refs.heads[self._git_dir], self.head, self.here)
+        return places.of(refs, where, refs.heads[self._git_dir], self.head, self.here)

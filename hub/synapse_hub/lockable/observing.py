@@ -13,11 +13,11 @@ from contextlib import closing
 from typing import NamedTuple
 
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.lockable import branch_files, clone_ledger, stashed_files
-from synapse_hub.lockable.branches import CloneRefs
+from synapse_hub.lockable import branch_files, clone_ledger, clone_refs, stashed_files
 from synapse_hub.lockable.changes import UnmergedChange
 from synapse_hub.lockable.clone_caches import CloneCaches
 from synapse_hub.lockable.clone_checkouts import CloneCheckouts
+from synapse_hub.lockable.clone_refs import CloneRefs
 from synapse_hub.lockable.clone_view import CloneView
 from synapse_hub.lockable.created_commits import CreatedCommits
 from synapse_hub.lockable.edits import GitIsWriting
@@ -67,17 +67,18 @@ class Clone:
     def _read_all(self, hints: Hints) -> _CommittedChanges:
         """Read the refs, the commits and the checkouts. Return the changes that are not in a checkout."""
         self._committed = None
-        refs = CloneRefs(self.here, self._caches.diffs, oldest=clone_ledger.oldest_version_at(self.ledger))
+        refs = clone_refs.read(self.here, self._caches.diffs, clone_ledger.oldest_version_at(self.ledger))
         self._caches.forget_outdated()
         self.checkouts.follow(refs, self.ledger.changes)
         self.refs = refs
         # Without a main branch, there is nothing that a change could be merged into.
-        changes = self._read_all_places(self._view(refs), hints) if refs.mainlines.main else []
+        changes = self._read_all_places(self._view(refs), hints) if refs.has_main else []
         self._committed = _CommittedChanges(changes, refs, self._observed.scope)
         return self._committed
 
     def _read_all_places(self, view: CloneView, hints: Hints) -> list[UnmergedChange]:
-        view.refs.preload_bases()
+        """Update `checkouts`, and return the changes in stashes and on branches."""
+        view.refs.preload_merge_bases()
         view.drop_merged()
         # Each step adds versions to the ledger that the later ones may build on.
         self._created_commits.learn(view)
@@ -91,11 +92,16 @@ class Clone:
             self.checkouts.update(self._view(committed.refs), hints)
         else:
             committed = self._read_all(hints)
-        # A save may not have been reported yet. So look at a file in every checkout before its change counts as gone.
-        if gone := _paths(self.ledger.changes) - _paths(committed.changes + self.checkouts.changes()):
-            as_if_saved = hints._replace(saved=dict.fromkeys(self.checkouts.by_git_dir, gone))
-            self.checkouts.update(self._view(committed.refs), as_if_saved)
+        self._recheck_vanished_files(committed, hints)
         return committed
+
+    def _recheck_vanished_files(self, committed: _CommittedChanges, hints: Hints) -> None:
+        """Look at a file in every checkout before its change counts as gone. A save may not have been reported yet."""
+        still_changed = _paths(committed.changes + self.checkouts.changes())
+        vanished = _paths(self.ledger.changes) - still_changed
+        if vanished:
+            as_if_saved = hints._replace(saved=dict.fromkeys(self.checkouts.by_git_dir, vanished))
+            self.checkouts.update(self._view(committed.refs), as_if_saved)
 
     def _committed_if_valid(self) -> _CommittedChanges | None:
         committed = self._committed
@@ -118,7 +124,7 @@ class Clone:
         return self.has_lockable and self.refs is not None and os.path.realpath(here.git_dir) in self.refs.heads
 
     def has_moved(self) -> bool:
-        """Return true if a ref has moved since the last pass."""
+        """Return true if the branches must be read again, as after a ref has moved."""
         return self._committed_if_valid() is None
 
     def take_merged(self) -> list[ReceivedFile]:

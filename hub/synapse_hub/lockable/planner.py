@@ -11,9 +11,9 @@ from synapse_git.protocol.alerts import Alert
 from synapse_hub.core.claim import Claim
 from synapse_hub.lockable import alerts, merge_proofs, plan, plan_inputs
 from synapse_hub.lockable.alerts import FileAtRisk
-from synapse_hub.lockable.branches import CloneRefs
 from synapse_hub.lockable.changes import ClaimPath, UnmergedChange
 from synapse_hub.lockable.claim_steps import ClaimSteps
+from synapse_hub.lockable.clone_refs import CloneRefs
 from synapse_hub.lockable.hints import Hints
 from synapse_hub.lockable.known_claims import is_colleagues
 from synapse_hub.lockable.ledger import ClaimEnd

@@ -26,7 +26,7 @@ def silenced(ends: Iterable[ClaimEnd], held: Sequence[Claim] = ()) -> dict[Claim
 
 
 def silenced_by(end: ClaimEnd) -> VersionsByPath:
-    return end.protected if _is_final(end) else {}
+    return end.versions if end.versions and _is_final(end) else {}
 
 
 def _is_final(end: ClaimEnd) -> bool:

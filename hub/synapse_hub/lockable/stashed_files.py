@@ -7,11 +7,12 @@ ledger. Paths are Git's. Functions may raise `CheckoutError`.
 from typing import NamedTuple
 
 from synapse_git.repo.file_versions import FileVersion
-from synapse_hub.lockable import learning
-from synapse_hub.lockable.branches import NO_REF, RefTip, Stashed
+from synapse_hub.lockable import learning, places
+from synapse_hub.lockable.branches import RefTip, Stashed
 from synapse_hub.lockable.candidates import ChangeCandidate
 from synapse_hub.lockable.changes import UnmergedChange, Where
 from synapse_hub.lockable.clone_view import CloneView
+from synapse_hub.lockable.merge_bases import NO_REF
 from synapse_hub.lockable.saves import Save
 from synapse_hub.lockable.unmerged_commits import BasedCommit
 
@@ -27,7 +28,7 @@ def changes(view: CloneView) -> list[UnmergedChange]:
     """Add the stashes' versions to the ledger, and return their changes."""
     entries = view.refs.stashes
     view.diffs.load((entry.head, tree) for entry in entries for tree in entry.trees)
-    stashes = [_Stash(entry, head) for entry in entries if (head := view.refs.start(NO_REF, entry.head))]
+    stashes = [_Stash(entry, head) for entry in entries if (head := view.refs.merge_bases.of(NO_REF, entry.head))]
     learning.learn(view, view.observed.since_joining(*_saves(view, stash) for stash in stashes))
     return view.changes(*_candidates(view, stash) for stash in stashes)
 
@@ -44,7 +45,7 @@ def _candidates(view: CloneView, stash: _Stash) -> list[ChangeCandidate]:
     """List a stash's observed files that may have a change. An untracked file keeps the versions of an agent's edit."""
     files = _tracked_files(view, stash.entry) + _untracked_files_in_ledger(view, stash.entry)
     observed = view.observed.select(stash.head, {file.path for file in files})
-    place = view.refs.place(Where.ASIDE, RefTip(NO_REF, stash.head.commit), stash.head, in_checkout=None)
+    place = places.of(view.refs, Where.ASIDE, RefTip(NO_REF, stash.head.commit), stash.head, in_checkout=None)
     return [
         ChangeCandidate(stash.head, file, place, file.path in observed.lockable, follows=(stash.head.commit,))
         for file in files

@@ -6,7 +6,7 @@ the merges under lockable claims. This module does so for the claims that somebo
 
 from synapse_git.claimed_work.report import WorkReport
 from synapse_hub.lockable import merge_proofs, merge_records
-from synapse_hub.lockable.branches import CloneBases
+from synapse_hub.lockable.base_branches import BaseBranches
 from synapse_hub.lockable.reconciled_projects import ReconciledProjects
 
 
@@ -18,7 +18,7 @@ def record(projects: ReconciledProjects, namespace: str, report: WorkReport) -> 
         # The report's base is a branch of the superproject, so a submodule cannot tell what it has received.
         if not clone.has_lockable or here.prefix:
             continue
-        base = CloneBases(here).base(report.base)
+        base = BaseBranches(here).named(report.base)
         merged = projects.lockable(here, merge_proofs.arrived(report, here.common_dir, base.commit))
         # Such a report does not say which versions the merged ones have replaced.
         merge_records.record(state.owner, here, report.base, base.commit, replaced=dict.fromkeys(merged, ()))
