@@ -6,13 +6,12 @@ sends the steps of one kind, fetches the claims, and plans again.
 
 from collections.abc import Callable, Sequence
 
+from synapse_git.protocol.alerts import Alert
 from synapse_hub.lockable import own_claims, sending
-from synapse_hub.lockable.changes import ClaimPath
 from synapse_hub.lockable.claim_steps import ClaimStep, ClaimSteps
 from synapse_hub.lockable.hints import Hints
 from synapse_hub.lockable.owner import OwnersWord
-from synapse_hub.lockable.planner import Planner
-from synapse_hub.lockable.project_state import ProjectState
+from synapse_hub.lockable.planner import Planned, Planner
 from synapse_hub.lockable.sending import StepSender
 from synapse_hub.lockable.step_order import StepOrder
 
@@ -21,17 +20,10 @@ _MAX_ROUNDS = 12
 
 
 class StepRounds:
-    """The rounds of one pass. Creating it makes the first plan. Methods may raise `SynapseError` and `OSError`.
+    """The rounds of one pass. Creating it makes the first plan. Methods may raise `SynapseError` and `OSError`."""
 
-    Attributes:
-        word: the project's claims after the last round.
-    """
-
-    def __init__(
-        self, state: ProjectState, planner: Planner, sender: StepSender, word: OwnersWord, hints: Hints
-    ) -> None:
-        self.word = word
-        self._state = state
+    def __init__(self, planner: Planner, sender: StepSender, word: OwnersWord, hints: Hints) -> None:
+        self._word = word
         self._planner = planner
         self._sender = sender
         self._hints = hints
@@ -45,29 +37,28 @@ class StepRounds:
     def send_rest(self) -> None:
         self._send_all(self._order.next_any)
 
-    @property
-    def over_limit(self) -> set[ClaimPath]:
-        """The files that could not be taken because of the limit on claims."""
-        return self._order.over_limit(self._plan)
+    def find_alerts(self) -> list[Alert]:
+        """Return the alerts for the claims as they are after the last round."""
+        return self._planner.find_alerts(self._plan.inputs, self._order.over_limit(self._plan.steps))
 
     @property
     def has_reported(self) -> bool:
         """Whether the owner has the present report of each held file."""
-        return self.word.is_current and not self._plan.reports
+        return self._word.is_current and not self._plan.steps.reports
 
     @property
     def needs_retry(self) -> bool:
-        has_unsent_steps = bool(self._order.next_any(self._plan))
-        has_open_question = self.word.is_current and not self._planner.has_owners_answer
+        has_unsent_steps = bool(self._order.next_any(self._plan.steps))
+        has_open_question = self._word.is_current and not self._planner.merge_answers.is_answered
         return has_unsent_steps or has_open_question or self._order.needs_retry
 
     def _send_all(self, choose: Callable[[ClaimSteps], Sequence[ClaimStep]]) -> None:
         for _ in range(_MAX_ROUNDS):
-            steps = choose(self._plan)
+            steps = choose(self._plan.steps)
             if not steps:
                 return
             self._send(steps)
-            self.word = own_claims.refresh(self._state)
+            self._word = own_claims.refresh(self._planner.state)
             self._plan = self._new_plan()
 
     def _send(self, steps: Sequence[ClaimStep]) -> None:
@@ -78,8 +69,9 @@ class StepRounds:
                 was_refused = True
         # The answer to a request says nothing about other machines' claims, so wait for the owner's feed.
         if was_refused or any(sending.concerns_colleague(step) for step in steps):
-            self._state.owner.catch_up()
+            self._planner.state.owner.catch_up()
 
-    def _new_plan(self) -> ClaimSteps:
-        plan = self._planner.plan(self.word, self._hints)
-        return plan._replace(reports=[step for step in plan.reports if not self._sender.was_delivered(step)])
+    def _new_plan(self) -> Planned:
+        steps, inputs = self._planner.make_plan(self._word, self._hints)
+        undelivered = [report for report in steps.reports if not self._sender.was_delivered(report)]
+        return Planned(steps._replace(reports=undelivered), inputs)

@@ -1,4 +1,4 @@
-"""Compute the two inputs of a project's next plan, `ProjectState.live` and `ProjectState.known`. Start at `prepare`.
+"""Bring a project's ledger up to date, and compute the inputs of its next plan. Start at `prepare`.
 
 The ledger is what this machine stores about a project, and the "owner" is the hub that grants the project's claims.
 A "version" is the id of one unmerged change of a file. It is "replaced" once a later version has overwritten it and
@@ -11,7 +11,7 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_hub.lockable import claimed_versions, end_pruning, inherited_files, migrations, past_merges, plan
-from synapse_hub.lockable.changes import ClaimPath, UnmergedChange, versions_of
+from synapse_hub.lockable.changes import ChangesByPath, ClaimPath, UnmergedChange, versions_of
 from synapse_hub.lockable.known_claims import ProjectClaims
 from synapse_hub.lockable.ledger import Ledger, VersionsByPath
 from synapse_hub.lockable.owner import OwnersWord
@@ -37,8 +37,14 @@ class PlanFacts(NamedTuple):
     announced: Sequence[UnmergedChange]
 
 
-def prepare(state: ProjectState, word: OwnersWord, facts: PlanFacts) -> None:
-    """Update the ledger, and then set ``known`` and ``live`` from it."""
+class PlanInputs(NamedTuple):
+    """The ``live`` changes of this machine, which call for a claim, and all that is ``known`` about the claims."""
+
+    live: ChangesByPath
+    known: ProjectClaims
+
+
+def prepare(state: ProjectState, word: OwnersWord, facts: PlanFacts) -> PlanInputs:
     with state.lock:
         now = time.time()
         changes = state.clones.changes()
@@ -54,7 +60,7 @@ def prepare(state: ProjectState, word: OwnersWord, facts: PlanFacts) -> None:
             state.ledger.reported = claimed_versions.reported(present.claims, changes)
 
         # Other threads read `known` without the lock, so it gets copies of the ledger's fields.
-        state.known = ProjectClaims(
+        known = ProjectClaims(
             claims=word.claims,
             clock_ahead_s=state.clock_ahead_s(),
             ends=list(state.ledger.ends),
@@ -64,7 +70,7 @@ def prepare(state: ProjectState, word: OwnersWord, facts: PlanFacts) -> None:
             undecided=present.undecided,
             now=now,
         )
-        state.live = plan.live_changes([*changes, *facts.announced], state.known)
+    return PlanInputs(plan.live_changes([*changes, *facts.announced], known), known)
 
 
 def _prune(ledger: Ledger, present: PresentWork, now: float) -> None:

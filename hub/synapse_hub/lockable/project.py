@@ -7,12 +7,14 @@ machine has last heard from it. A "colleague" is anybody on another machine.
 
 from collections.abc import Callable
 
-from synapse_hub.lockable import own_claims, scanning, watching
+from synapse_hub.lockable import own_claims, pass_stamps, scanning, watching
 from synapse_hub.lockable.applying import StepRounds
 from synapse_hub.lockable.hints import Hints
 from synapse_hub.lockable.known_claims import ProjectClaims
+from synapse_hub.lockable.merge_questions import MergeAnswers
 from synapse_hub.lockable.owner import OwnersWord
-from synapse_hub.lockable.planner import PassInputs, Planner
+from synapse_hub.lockable.pass_stamps import PassStamp
+from synapse_hub.lockable.planner import Planner
 from synapse_hub.lockable.project_state import ProjectState
 from synapse_hub.lockable.sending import StepSender
 from synapse_hub.lockable.surroundings import Surroundings
@@ -31,14 +33,14 @@ class ProjectReconciler:
         self._services = services
         self._around = around
         self._state = state
-        self._planner = Planner(state, around)
+        self._planner = Planner(state, around, MergeAnswers(state.owner, state.clones))
         self._sender = StepSender(state, around)
-        self._settled_inputs: PassInputs | None = None
+        self._settled_stamp: PassStamp | None = None
 
     @property
     def _is_settled(self) -> bool:
-        """Whether all steps are done for the inputs that were read last."""
-        return self._settled_inputs is not None
+        """Whether all steps are done for the state that was read last."""
+        return self._settled_stamp is not None
 
     def reconcile(self, hints: Hints, on_protected: Callable[[], None]) -> bool:
         """Run one pass. Return false if something is left to try again. Raises: SynapseError, OSError.
@@ -50,16 +52,16 @@ class ProjectReconciler:
         scanning.scan(self._state, word, hints)
         watching.keep_watching(self._services, self._state)
 
-        inputs = self._planner.inputs(word, hints)
+        stamp = pass_stamps.of(self._planner, word, hints)
         if hints.is_thorough:
-            self._planner.forget_answers()
-        if hints.is_thorough or inputs != self._settled_inputs:
-            self._settled_inputs = None
+            self._planner.merge_answers.expire()
+        if hints.is_thorough or stamp != self._settled_stamp:
+            self._settled_stamp = None
             try:
                 is_done = self._apply(word, hints, on_protected)
             finally:
                 self._state.save()
-            self._settled_inputs = inputs if is_done else None
+            self._settled_stamp = stamp if is_done else None
         return self._is_settled and not self._state.clones.problems
 
     def _apply(self, word: OwnersWord, hints: Hints, on_protected: Callable[[], None]) -> bool:
@@ -67,10 +69,9 @@ class ProjectReconciler:
         self.has_reported = False
         are_merges_recorded = self._sender.report_replaced() if word.is_current else True
 
-        rounds = StepRounds(self._state, self._planner, self._sender, word, hints)
+        rounds = StepRounds(self._planner, self._sender, word, hints)
         rounds.send_urgent()
-        alerts = self._planner.alerts(rounds.word, rounds.over_limit)
-        self._around.show(self._state.repositories(), alerts)
+        self._around.show(self._state.repositories(), rounds.find_alerts())
         on_protected()
         rounds.send_rest()
 

@@ -2,7 +2,7 @@
 
 There are three sources: the clones on this machine, the "owner" (the hub that grants the project's claims), and the
 ledger, which stores what neither can tell later.
-In each pass, the worker updates this state through `own_claims`, `scanning` and `plan_inputs`, in this order.
+In each pass, the worker updates this state through `own_claims`, `scanning` and `planner`, in this order.
 """
 
 import os
