@@ -12,6 +12,9 @@ from synapse_hub.core.claim import Claim, machine_of
 from synapse_hub.lockable.changes import ClaimPath, listed_paths
 from synapse_hub.lockable.ledger import ClaimEnd
 
+type ProvedMerges = Mapping[tuple[str, int], Collection[ClaimPath]]
+"""The claimed files whose merge this machine has fetched, by the task id and the epoch that identify their claim."""
+
 
 def is_colleagues(claim: Claim) -> bool:
     """Return true if the holder of ``claim`` is on another machine."""
@@ -38,7 +41,7 @@ class ProjectClaims(NamedTuple):
     ends: Sequence[ClaimEnd] = ()
     replaced: Mapping[ClaimPath, Collection[str]] = {}
     merged: Collection[ClaimPath] = ()
-    proved: Mapping[tuple[str, int], Collection[ClaimPath]] = {}
+    proved: ProvedMerges = {}
     undecided: Collection[ClaimPath] = ()
     now: float = math.inf
 

@@ -1,7 +1,7 @@
 """Store what a machine must remember of a project, because Git and the team's owner cannot tell it later.
 
 The "owner" is the hub that grants the project's claims. A "pass" is one run of the worker that compares this machine's
-unmerged changes with those claims. Each pass updates the `Ledger`, in `scanning` and `plan_inputs`.
+unmerged changes with those claims. Each pass updates the `Ledger`, in `scanning` and `ledger_upkeep`.
 """
 
 import os

@@ -10,7 +10,7 @@ A file is deleted only after the ledgers are written, so a migration that is kil
 import os
 import time
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 
 import msgspec
@@ -23,9 +23,8 @@ from synapse_git.protocol.alerts import Alert, AlertCause
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.notices import EndCause
 from synapse_hub.lockable import ledger
-from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath
+from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath, versions_of
 from synapse_hub.lockable.ledger import ClaimEnd, Ledger
-from synapse_hub.lockable.present_work import PresentWork
 
 _FORMAT = Format(version=1, max_bytes=64 << 20)
 
@@ -73,7 +72,7 @@ def migrate(state: str, alerts: Iterable[Alert], namespaces: Mapping[str, str], 
 
 
 def _lost(alert: Alert, namespace: str) -> ClaimEnd:
-    """Make up the claim that an alert tells of. Its versions are unknown until the first pass calls `with_versions`."""
+    """Make up the claim that an alert tells of. Its versions are unknown until the first pass calls `fill_in_versions`."""
     claim = Claim(
         task_id="lost",
         namespace=namespace,
@@ -89,9 +88,10 @@ def _lost(alert: Alert, namespace: str) -> ClaimEnd:
     return ClaimEnd(claim, time.time(), EndCause.FORCED, versions=None, notice=alert.advice)
 
 
-def with_versions(end: ClaimEnd, present: PresentWork) -> ClaimEnd:
-    """Give a migrated end the versions that its unclaimed files have now. Return any other end as it is."""
-    if end.versions is not None:
-        return end
-    unclaimed = ClaimsByPath(present.claims).outside(present.versions)
-    return replace(end, versions=ClaimsByPath([end.claim]).within(unclaimed))
+def fill_in_versions(migrated: Ledger, own: Sequence[Claim]) -> None:
+    """Give each migrated end the versions that its unclaimed files have now. Call this once the clones are read."""
+    for index, end in enumerate(migrated.ends):
+        if end.versions is None:
+            existing = versions_of(*clone.changes for clone in migrated.clones.values())
+            unclaimed = ClaimsByPath(own).outside(existing)
+            migrated.ends[index] = replace(end, versions=ClaimsByPath([end.claim]).within(unclaimed))

@@ -11,7 +11,6 @@ from synapse_hub.lockable import own_claims, pass_stamps, scanning, watching
 from synapse_hub.lockable.applying import StepRounds
 from synapse_hub.lockable.hints import Hints
 from synapse_hub.lockable.known_claims import ProjectClaims
-from synapse_hub.lockable.merge_questions import MergeAnswers
 from synapse_hub.lockable.owner import OwnersWord
 from synapse_hub.lockable.pass_stamps import PassStamp
 from synapse_hub.lockable.planner import Planner
@@ -25,7 +24,7 @@ class ProjectReconciler:
     """Runs the passes of one project. Other threads may only read ``has_reported``, and call `may_prove_more`.
 
     Attributes:
-        has_reported: the owner had the reports of all held files at the end of the last pass.
+        has_reported: at the end of the last pass, the owner knew the present version of each held file.
     """
 
     def __init__(self, services: Services, around: Surroundings, state: ProjectState) -> None:
@@ -33,14 +32,10 @@ class ProjectReconciler:
         self._services = services
         self._around = around
         self._state = state
-        self._planner = Planner(state, around, MergeAnswers(state.owner, state.clones))
+        self._planner = Planner(state, around)
         self._sender = StepSender(state, around)
+        # The state for which all steps are done. None while steps are being sent, or if some are left to try again.
         self._settled_stamp: PassStamp | None = None
-
-    @property
-    def _is_settled(self) -> bool:
-        """Whether all steps are done for the state that was read last."""
-        return self._settled_stamp is not None
 
     def reconcile(self, hints: Hints, on_protected: Callable[[], None]) -> bool:
         """Run one pass. Return false if something is left to try again. Raises: SynapseError, OSError.
@@ -55,19 +50,24 @@ class ProjectReconciler:
         stamp = pass_stamps.of(self._planner, word, hints)
         if hints.is_thorough:
             self._planner.merge_answers.expire()
-        if hints.is_thorough or stamp != self._settled_stamp:
-            self._settled_stamp = None
-            try:
-                is_done = self._apply(word, hints, on_protected)
-            finally:
-                self._state.save()
-            self._settled_stamp = stamp if is_done else None
-        return self._is_settled and not self._state.clones.problems
+        elif stamp == self._settled_stamp:
+            return not self._state.clones.problems
+
+        self._settled_stamp = None
+        try:
+            is_done = self._apply(word, hints, on_protected)
+        finally:
+            self._state.save()
+        if is_done:
+            self._settled_stamp = stamp
+        return is_done and not self._state.clones.problems
 
     def _apply(self, word: OwnersWord, hints: Hints, on_protected: Callable[[], None]) -> bool:
         """Send all steps, and show the alerts. Return false if a request should be tried again."""
         self.has_reported = False
-        are_merges_recorded = self._sender.report_replaced() if word.is_current else True
+        must_record_merges_again = False
+        if word.is_current:
+            must_record_merges_again = not self._sender.report_replaced()
 
         rounds = StepRounds(self._planner, self._sender, word, hints)
         rounds.send_urgent()
@@ -76,7 +76,7 @@ class ProjectReconciler:
         rounds.send_rest()
 
         self.has_reported = rounds.has_reported
-        return are_merges_recorded and not rounds.needs_retry
+        return not (must_record_merges_again or rounds.needs_retry)
 
     def may_prove_more(self) -> bool:
         """Return true if a pass might now find that a colleague's claimed file is merged."""
@@ -85,8 +85,9 @@ class ProjectReconciler:
         awaiting_merge = [claim for claim in of_colleagues if scanning.awaits_merge(claim)]
         if not awaiting_merge:
             return False
-        has_new_report = any(claim not in at_last_plan.claims for claim in awaiting_merge)
+        has_changed_claim = any(claim not in at_last_plan.claims for claim in awaiting_merge)
         has_unsent_proof = any(at_last_plan.proved_of(claim) for claim in awaiting_merge)
-        if has_new_report or has_unsent_proof or not self._is_settled:
+        has_steps_left = self._settled_stamp is None
+        if has_changed_claim or has_unsent_proof or has_steps_left:
             return True
         return any(clone.has_moved() for clone in state.clones.by_key.values())

@@ -60,6 +60,11 @@ class ProjectState:
         guarded = [entry for entry in entries if GUARD in entry.layers and entry.repository and not is_scratch(entry)]
         return ProjectWorktrees(guarded, self.clock_ahead_s(), is_team=self._services.claims.is_in_team(self.namespace))
 
+    def can_read_all_clones(self) -> bool:
+        """Return false if a clone's folder is missing, or if Git has failed in a clone at the last pass."""
+        are_all_present = all(os.path.isdir(entry.repository) for entry in self.registered().worktrees)
+        return are_all_present and not self.clones.has_gaps
+
     def repositories(self) -> set[str]:
         """Return the common git dirs of the clones that the hub or the ledger knows. Only the worker may call this."""
         registered = {os.path.realpath(entry.repository) for entry in self.registered().worktrees}

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable import inherited_files, past_merges
+from synapse_hub.lockable import inherited_files, migrations, past_merges
 from synapse_hub.lockable.hints import Hints
 from synapse_hub.lockable.ledger import Ledger
 from synapse_hub.lockable.owner import OwnersWord
@@ -38,6 +38,7 @@ def scan(state: ProjectState, word: OwnersWord, hints: Hints) -> None:
         state.clones.observe(state.registered(), hints, targets.files, all_clones=targets.all_clones)
         for clone in state.clones.by_key.values():
             past_merges.add(state.ledger, clone.here, clone.take_merged())
+        migrations.fill_in_versions(state.ledger, word.own_claims)
 
 
 def _choose_targets(ledger: Ledger, claims_of_all_machines: Sequence[Claim]) -> _ScanTargets:
