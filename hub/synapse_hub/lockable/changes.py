@@ -15,6 +15,14 @@ from synapse_hub.core.claim import Claim
 ClaimPath = NewType("ClaimPath", str)
 """A path as claims list it: relative to the outermost superproject, and case-folded where Git ignores case."""
 
+type GitPath = str
+type BlobId = str
+type VersionId = str
+"""Identifies one change of a file, even after a rebase: a hunk of a text file, or else the whole file's blob."""
+type VersionsByPath = dict[ClaimPath, frozenset[VersionId]]
+type Lineage = frozenset[VersionId | BlobId]
+"""What a file has had: the version of each change, and the whole file's blob after each."""
+
 
 def claim_path(here: Checkout, path: str) -> ClaimPath:
     """Convert a path that Git prints in ``here``."""
@@ -169,8 +177,8 @@ def by_path(changes: Iterable[UnmergedChange]) -> ChangesByPath:
     return grouped
 
 
-def versions_of(changes: Iterable[UnmergedChange]) -> dict[ClaimPath, frozenset[str]]:
-    versions: dict[ClaimPath, frozenset[str]] = {}
+def versions_of(changes: Iterable[UnmergedChange]) -> VersionsByPath:
+    versions: VersionsByPath = {}
     for change in changes:
         versions[change.path] = versions.get(change.path, frozenset()) | change.versions
     return versions

@@ -9,8 +9,7 @@ This module does no I/O.
 from collections.abc import Iterable, Sequence
 
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable.changes import ClaimsByPath, UnmergedChange, lockable_paths
-from synapse_hub.lockable.ledger import VersionsByPath
+from synapse_hub.lockable.changes import ClaimsByPath, UnmergedChange, VersionsByPath, lockable_paths
 
 
 def protected(own: Sequence[Claim], existing: VersionsByPath) -> VersionsByPath:

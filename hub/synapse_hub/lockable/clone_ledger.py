@@ -10,8 +10,9 @@ from collections.abc import Collection, Mapping
 
 from synapse_git.base import os_paths
 from synapse_git.repo import checkout, refs
-from synapse_hub.lockable.changes import UnmergedChange
-from synapse_hub.lockable.ledger import KEPT_S, CloneLedger, GitPath, Made, VersionId
+from synapse_hub.lockable.changes import GitPath, UnmergedChange, VersionId
+from synapse_hub.lockable.clone_entries import CloneLedger, Made
+from synapse_hub.lockable.ledger import KEPT_S
 
 type MadeByPath = dict[GitPath, dict[VersionId, Made]]
 

@@ -10,9 +10,9 @@ from synapse_git.claimed_work.arrival import Since
 from synapse_hub.lockable import candidates, own_changes
 from synapse_hub.lockable.candidates import ChangeCandidate
 from synapse_hub.lockable.changes import UnmergedChange
+from synapse_hub.lockable.clone_entries import Made
 from synapse_hub.lockable.clone_refs import CloneRefs
 from synapse_hub.lockable.comparing import FileComparer, MergeQuestion
-from synapse_hub.lockable.ledger import Made
 from synapse_hub.lockable.making import MadeVersions, ReceivedFile
 from synapse_hub.lockable.scope import ObservedFiles
 from synapse_hub.lockable.unmerged_commits import Diffs

@@ -18,10 +18,11 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.events import WorktreeRegistered
 from synapse_hub.lockable import finding
 from synapse_hub.lockable.changes import UnmergedChange
+from synapse_hub.lockable.clone_entries import CloneLedger
 from synapse_hub.lockable.edits import GitIsWriting
 from synapse_hub.lockable.finding import CloneFinder, FoundClone
 from synapse_hub.lockable.hints import Hints
-from synapse_hub.lockable.ledger import KEPT_S, CloneLedger, Ledger
+from synapse_hub.lockable.ledger import KEPT_S, Ledger
 from synapse_hub.lockable.observing import Clone
 from synapse_hub.lockable.scope import Scope
 

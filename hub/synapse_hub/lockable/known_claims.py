@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from synapse_hub.core.claim import Claim, machine_of
 from synapse_hub.lockable.changes import ClaimPath, listed_paths
-from synapse_hub.lockable.ledger import ClaimEnd
+from synapse_hub.lockable.claim_ends import ClaimEnd
 
 type ProvedMerges = Mapping[tuple[str, int], Collection[ClaimPath]]
 """The claimed files whose merge this machine has fetched, by the task id and the epoch that identify their claim."""
@@ -41,7 +41,7 @@ class ProjectClaims(NamedTuple):
     ends: Sequence[ClaimEnd] = ()
     replaced: Mapping[ClaimPath, Collection[str]] = {}
     merged: Collection[ClaimPath] = ()
-    proved: ProvedMerges = {}
+    proved: ProvedMerges = frozendict()
     undecided: Collection[ClaimPath] = ()
     now: float = math.inf
 

@@ -8,8 +8,7 @@ import time
 from collections.abc import Collection, Mapping
 
 from synapse_hub.lockable import claimed_versions, end_pruning, inherited_files, past_merges
-from synapse_hub.lockable.changes import ClaimPath, versions_of
-from synapse_hub.lockable.ledger import VersionId
+from synapse_hub.lockable.changes import ClaimPath, VersionId, versions_of
 from synapse_hub.lockable.owner import OwnersWord
 from synapse_hub.lockable.present_work import PresentWork
 from synapse_hub.lockable.project_state import ProjectState
@@ -37,8 +36,7 @@ def update(
             undecided=inherited_files.undecided(ledger, can_read_all_clones=state.can_read_all_clones()),
         )
 
-        for path, versions in overwritten.items():
-            ledger.note_replaced(path, versions)
+        past_merges.add_from_owner(ledger, overwritten)
         # Only a claim that is known to exist can stand for a new version.
         if word.is_current:
             ledger.protected = claimed_versions.protected(present.claims, present.versions)

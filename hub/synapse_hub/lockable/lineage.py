@@ -9,12 +9,11 @@ This module does no I/O.
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from synapse_hub.lockable.ledger import BlobId, Made, VersionId
+from synapse_hub.lockable.changes import BlobId, Lineage, VersionId
+from synapse_hub.lockable.clone_entries import Made
 
 type MadeHere = Mapping[VersionId, Made]
 """The unmerged versions of one file that were made in this clone."""
-
-type Lineage = frozenset[VersionId | BlobId]
 
 
 class FileState(NamedTuple):

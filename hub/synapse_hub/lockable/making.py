@@ -17,7 +17,8 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from synapse_hub.lockable import lineage
-from synapse_hub.lockable.ledger import BlobId, GitPath, Made, VersionId
+from synapse_hub.lockable.changes import BlobId, GitPath, VersionId
+from synapse_hub.lockable.clone_entries import Made
 from synapse_hub.lockable.lineage import FileState, MadeHere
 from synapse_hub.lockable.saves import Save
 

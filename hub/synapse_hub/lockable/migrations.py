@@ -24,7 +24,8 @@ from synapse_hub.core.claim import Claim
 from synapse_hub.core.notices import EndCause
 from synapse_hub.lockable import ledger
 from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath, versions_of
-from synapse_hub.lockable.ledger import ClaimEnd, Ledger
+from synapse_hub.lockable.claim_ends import ClaimEnd
+from synapse_hub.lockable.ledger import Ledger
 
 _FORMAT = Format(version=1, max_bytes=64 << 20)
 
@@ -89,7 +90,7 @@ def _lost(alert: Alert, namespace: str) -> ClaimEnd:
 
 
 def fill_in_versions(migrated: Ledger, own: Sequence[Claim]) -> None:
-    """Give each migrated end the versions that its unclaimed files have now. Call this once the clones are read."""
+    """Give each migrated end the versions that its unclaimed files have now. Read the clones first."""
     for index, end in enumerate(migrated.ends):
         if end.versions is None:
             existing = versions_of(*clone.changes for clone in migrated.clones.values())

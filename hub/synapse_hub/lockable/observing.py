@@ -17,12 +17,12 @@ from synapse_hub.lockable import branch_files, clone_ledger, clone_refs, stashed
 from synapse_hub.lockable.changes import UnmergedChange
 from synapse_hub.lockable.clone_caches import CloneCaches
 from synapse_hub.lockable.clone_checkouts import CloneCheckouts
+from synapse_hub.lockable.clone_entries import CloneLedger
 from synapse_hub.lockable.clone_refs import CloneRefs
 from synapse_hub.lockable.clone_view import CloneView
 from synapse_hub.lockable.created_commits import CreatedCommits
 from synapse_hub.lockable.edits import GitIsWriting
 from synapse_hub.lockable.hints import Hints
-from synapse_hub.lockable.ledger import CloneLedger
 from synapse_hub.lockable.making import MadeVersions, ReceivedFile
 from synapse_hub.lockable.scope import ObservedFiles, Scope
 

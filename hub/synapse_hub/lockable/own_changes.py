@@ -10,9 +10,8 @@ from typing import NamedTuple
 
 from synapse_git.claimed_work.report import ReportedFile
 from synapse_hub.lockable import lineage
-from synapse_hub.lockable.changes import ClaimPath, ClonePlace, UnmergedChange
-from synapse_hub.lockable.ledger import BlobId, VersionId
-from synapse_hub.lockable.lineage import FileState, Lineage, MadeHere
+from synapse_hub.lockable.changes import BlobId, ClaimPath, ClonePlace, Lineage, UnmergedChange, VersionId
+from synapse_hub.lockable.lineage import FileState, MadeHere
 
 
 class FileHistory(NamedTuple):

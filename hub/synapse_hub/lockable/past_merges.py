@@ -8,11 +8,22 @@ Ana commits the picture B on a branch, and then C. Only C is merged, by a squash
 The functions change the ledger in place, so the caller holds its lock. They do no I/O.
 """
 
-from collections.abc import Iterable
+import time
+from collections.abc import Collection, Iterable, Mapping
+
+from msgspec.structs import replace
 
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.lockable.changes import UnmergedChange, claim_path, lockable_paths, versions_of
-from synapse_hub.lockable.ledger import KEPT_S, Ledger, VersionsByPath
+from synapse_hub.lockable.changes import (
+    ClaimPath,
+    UnmergedChange,
+    VersionId,
+    VersionsByPath,
+    claim_path,
+    lockable_paths,
+    versions_of,
+)
+from synapse_hub.lockable.ledger import KEPT_S, Ledger, Replaced
 from synapse_hub.lockable.making import ReceivedFile
 from synapse_hub.lockable.present_work import PresentWork
 
@@ -22,7 +33,22 @@ def add(ledger: Ledger, here: Checkout, files: Iterable[ReceivedFile]) -> None:
     for file in files:
         path = claim_path(here, file.path)
         ledger.merged.add(path)
-        ledger.note_replaced(path, file.overwritten, unreported_base=file.base)
+        if record := _with_versions(ledger.replaced.get(path, Replaced()), file.overwritten):
+            ledger.replaced[path] = replace(record, unreported_base=file.base)
+
+
+def add_from_owner(ledger: Ledger, overwritten: Mapping[ClaimPath, Collection[VersionId]]) -> None:
+    """Record the replaced versions that the team's owner knows of."""
+    for path, versions in overwritten.items():
+        if record := _with_versions(ledger.replaced.get(path, Replaced()), versions):
+            ledger.replaced[path] = record
+
+
+def _with_versions(record: Replaced, versions: Collection[VersionId]) -> Replaced | None:
+    """Return ``record`` with further ``versions``, or None if it has them all."""
+    if record.versions.issuperset(versions):
+        return None
+    return replace(record, versions=record.versions.union(versions), at=time.time())
 
 
 def prune(ledger: Ledger, present: PresentWork, now: float) -> None:

@@ -4,8 +4,7 @@ from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable.changes import ClaimPath
-from synapse_hub.lockable.ledger import VersionsByPath
+from synapse_hub.lockable.changes import ClaimPath, VersionsByPath
 
 
 class PresentWork(NamedTuple):

@@ -10,8 +10,8 @@ from collections.abc import Iterable, Sequence
 
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.notices import EndCause
-from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath
-from synapse_hub.lockable.ledger import ClaimEnd, VersionId, VersionsByPath
+from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath, VersionId, VersionsByPath
+from synapse_hub.lockable.claim_ends import ClaimEnd
 
 
 def silenced(ends: Iterable[ClaimEnd], held: Sequence[Claim] = ()) -> dict[ClaimPath, set[VersionId]]:

@@ -13,8 +13,9 @@ from synapse_hub.core.notices import EndCause
 from synapse_hub.lockable import alerts, claimed_versions, end_pruning, ends, silencing
 from synapse_hub.lockable.alerts import FileAtRisk, OwnersVersions
 from synapse_hub.lockable.changes import Where, versions_of
+from synapse_hub.lockable.claim_ends import ClaimEnd
 from synapse_hub.lockable.known_claims import ProjectClaims
-from synapse_hub.lockable.ledger import ClaimEnd, Ledger
+from synapse_hub.lockable.ledger import Ledger
 from synapse_hub.lockable.present_work import PresentWork
 from tests.hub.lockable.examples import change, claim
 from tests.model_based.takeovers import ANA, BEN

@@ -6,9 +6,9 @@ import pytest
 
 from synapse_git.repo import checkout
 from synapse_hub.lockable import clones
+from synapse_hub.lockable.clone_entries import CloneLedger
 from synapse_hub.lockable.edits import Edits
 from synapse_hub.lockable.hints import Hints
-from synapse_hub.lockable.ledger import CloneLedger
 from synapse_hub.lockable.observing import Clone
 from synapse_hub.lockable.scope import Scope
 
