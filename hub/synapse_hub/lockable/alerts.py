@@ -15,7 +15,9 @@ from synapse_git.base import path_lists, repo_paths, texts
 from synapse_git.protocol.alerts import Alert, AlertCause, SetAsideCommand
 from synapse_hub.core.claim import Claim
 from synapse_hub.lockable import silencing
-from synapse_hub.lockable.changes import ChangesByPath, ClaimPath, ClaimsByPath, ClonePlace, UnmergedChange, Where
+from synapse_hub.lockable.changes import ChangesByPath, UnmergedChange
+from synapse_hub.lockable.claim_paths import ClaimPath, ClaimsByPath
+from synapse_hub.lockable.clone_places import ClonePlace, Where
 from synapse_hub.lockable.known_claims import ProjectClaims, is_colleagues
 
 

@@ -14,7 +14,7 @@ from synapse_git.repo.branch_refs import FETCHED, LOCAL, Ref
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.mainlines import Mainline, Mainlines
 from synapse_git.repo.remotes import RemoteBranch
-from synapse_hub.lockable.changes import BaseBranch
+from synapse_hub.lockable.clone_places import BaseBranch
 
 
 class BaseBranches:

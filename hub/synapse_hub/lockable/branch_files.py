@@ -12,8 +12,9 @@ from synapse_git.repo.branch_refs import FETCHED
 from synapse_hub.lockable import places
 from synapse_hub.lockable.branches import RefTip
 from synapse_hub.lockable.candidates import ChangeCandidate
-from synapse_hub.lockable.changes import ClonePlace, UnmergedChange, Where
+from synapse_hub.lockable.changes import UnmergedChange
 from synapse_hub.lockable.clone_checkouts import CloneCheckouts
+from synapse_hub.lockable.clone_places import ClonePlace, Where
 from synapse_hub.lockable.clone_refs import CloneRefs
 from synapse_hub.lockable.clone_view import CloneView
 from synapse_hub.lockable.unmerged_commits import BasedCommit

@@ -15,7 +15,8 @@ from synapse_git.claimed_work.file_changes import Change
 from synapse_git.claimed_work.report import ReportedFile
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.file_versions import FileVersion
-from synapse_hub.lockable.changes import ClonePlace, claim_path
+from synapse_hub.lockable.claim_paths import claim_path
+from synapse_hub.lockable.clone_places import ClonePlace
 from synapse_hub.lockable.comparing import FileComparer, MergeQuestion
 from synapse_hub.lockable.own_changes import FileFacts, FileHistory
 from synapse_hub.lockable.unmerged_commits import BasedCommit

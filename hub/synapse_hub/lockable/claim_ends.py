@@ -20,8 +20,8 @@ class ClaimEnd(msgspec.Struct, frozen=True):
         claim: the claim, with only the paths that have ended.
         versions: the versions that have ended with it. After a migration, this is None until the first pass.
         notice: the hub's message that the holder has lost the claim, or '' if there is none.
-        reported: the versions that colleagues knew of. If one of them has ended the claim because he saw its merge,
-            only these have ended.
+        reported: the versions that the team knew of. They replace ``versions`` if it turns out that a colleague has
+            ended the claim, because he has seen their merge.
     """
 
     claim: Claim

@@ -9,7 +9,8 @@ from typing import NamedTuple
 from synapse_git.base.repo_paths import from_wire
 from synapse_git.claimed_work.report import FileLine, WorkReport
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable.changes import ClaimPath, ClonePlace
+from synapse_hub.lockable.claim_paths import ClaimPath
+from synapse_hub.lockable.clone_places import ClonePlace
 
 
 class TakeFiles(NamedTuple):

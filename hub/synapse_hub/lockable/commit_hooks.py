@@ -12,7 +12,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_hub.core.claim import machine_of
 from synapse_hub.hook_patience import wait_s
 from synapse_hub.lockable import edits
-from synapse_hub.lockable.changes import ClaimsByPath, claim_path
+from synapse_hub.lockable.claim_paths import ClaimsByPath, claim_path
 from synapse_hub.lockable.reconciled_projects import ReconciledProjects
 
 

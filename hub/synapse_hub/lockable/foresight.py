@@ -19,7 +19,9 @@ from synapse_hub.core.claim import Claim, machine_of
 from synapse_hub.hook_patience import wait_s
 from synapse_hub.lockable import alerts, merge_questions, new_claims
 from synapse_hub.lockable.alerts import OwnersVersions
-from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath, ClonePlace, UnmergedChange
+from synapse_hub.lockable.changes import UnmergedChange
+from synapse_hub.lockable.claim_paths import ClaimPath, ClaimsByPath
+from synapse_hub.lockable.clone_places import ClonePlace
 from synapse_hub.lockable.merge_questions import FileOnBase
 from synapse_hub.lockable.reconciled_projects import ReconciledProjects
 

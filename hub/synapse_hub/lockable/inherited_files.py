@@ -9,7 +9,7 @@ The caller holds the ledger's lock. This module does no I/O.
 from collections.abc import Iterable
 
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable.changes import ClaimPath, lockable_paths
+from synapse_hub.lockable.claim_paths import ClaimPath, lockable_paths
 from synapse_hub.lockable.ledger import Ledger
 from synapse_hub.lockable.present_work import PresentWork
 

@@ -9,8 +9,8 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from synapse_hub.core.claim import Claim, machine_of
-from synapse_hub.lockable.changes import ClaimPath, listed_paths
 from synapse_hub.lockable.claim_ends import ClaimEnd
+from synapse_hub.lockable.claim_paths import ClaimPath, listed_paths
 
 type ProvedMerges = Mapping[tuple[str, int], Collection[ClaimPath]]
 """The claimed files whose merge this machine has fetched, by the task id and the epoch that identify their claim."""

@@ -1,7 +1,7 @@
 """Store what a machine must remember of a project, because Git and the team's owner cannot tell it later.
 
-The "owner" is the hub that grants the project's claims. A "version" is the id of one unmerged change of a file. One
-picture goes through the `Ledger` like this:
+The "owner" is the hub that grants the project's claims. A "version" is the id of one unmerged change of a file. The
+fields of the `Ledger` fill in this order:
 
 1. Ana commits the version B of logo.psd, and then C. Both are in her entry in ``clones``.
 2. Her machine claims the file. The claim is in ``claims``, and B and C are in ``protected``.
@@ -19,8 +19,9 @@ from msgspec.structs import replace
 from synapse_git.base import digests
 from synapse_git.base.versioned_files import Format
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable.changes import ClaimPath, VersionId, VersionsByPath
+from synapse_hub.lockable.changes import VersionId, VersionsByPath
 from synapse_hub.lockable.claim_ends import ClaimEnd
+from synapse_hub.lockable.claim_paths import ClaimPath
 from synapse_hub.lockable.clone_entries import CloneLedger
 
 FORMAT = Format(version=1, max_bytes=256 << 20)

@@ -8,7 +8,7 @@ from collections.abc import Collection
 
 from synapse_git.repo.bases import Bases
 from synapse_hub.lockable.base_branches import BaseBranches
-from synapse_hub.lockable.changes import BaseBranch
+from synapse_hub.lockable.clone_places import BaseBranch
 from synapse_hub.lockable.unmerged_commits import BasedCommit, Diffs, UnmergedCommits
 
 NO_REF = ""

@@ -16,7 +16,7 @@ from synapse_git.claimed_work import arrival
 from synapse_git.claimed_work.report import WorkReport
 from synapse_git.repo import git
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable.changes import ClaimPath, listed_paths
+from synapse_hub.lockable.claim_paths import ClaimPath, listed_paths
 from synapse_hub.lockable.observing import Clone
 
 _MAX_CACHED = 1024

@@ -22,7 +22,7 @@ from synapse_git.repo.git_objects import GitObjects
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.core.merged_versions import KEPT_S, MAX_REPLACED, MergedVersion
 from synapse_hub.lockable import merge_questions
-from synapse_hub.lockable.changes import ClaimPath
+from synapse_hub.lockable.claim_paths import ClaimPath
 from synapse_hub.lockable.merge_questions import FileOnBase
 from synapse_hub.lockable.observing import Clone
 from synapse_hub.lockable.owner import ProjectOwner

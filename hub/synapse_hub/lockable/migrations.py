@@ -23,8 +23,9 @@ from synapse_git.protocol.alerts import Alert, AlertCause
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.notices import EndCause
 from synapse_hub.lockable import ledger
-from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath, versions_of
+from synapse_hub.lockable.changes import versions_of
 from synapse_hub.lockable.claim_ends import ClaimEnd
+from synapse_hub.lockable.claim_paths import ClaimPath, ClaimsByPath
 from synapse_hub.lockable.ledger import Ledger
 
 _FORMAT = Format(version=1, max_bytes=64 << 20)
@@ -73,7 +74,7 @@ def migrate(state: str, alerts: Iterable[Alert], namespaces: Mapping[str, str], 
 
 
 def _lost(alert: Alert, namespace: str) -> ClaimEnd:
-    """Make up the claim that an alert tells of. Its versions are unknown until the first pass calls `fill_in_versions`."""
+    """Make up the claim that an alert tells of. Its versions are unknown until `fill_in_versions`."""
     claim = Claim(
         task_id="lost",
         namespace=namespace,

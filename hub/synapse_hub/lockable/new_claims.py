@@ -17,8 +17,10 @@ from synapse_git.base.constants import MAX_DECLARED_PATHS
 from synapse_git.claimed_work.report import FileLine
 from synapse_hub.core.claim import Claim
 from synapse_hub.lockable import reports
-from synapse_hub.lockable.changes import ChangesByPath, ClaimPath, ClaimsByPath, ClonePlace, UnmergedChange
+from synapse_hub.lockable.changes import ChangesByPath, UnmergedChange
+from synapse_hub.lockable.claim_paths import ClaimPath, ClaimsByPath
 from synapse_hub.lockable.claim_steps import TakeFiles
+from synapse_hub.lockable.clone_places import ClonePlace
 from synapse_hub.lockable.known_claims import is_colleagues
 
 

@@ -12,8 +12,9 @@ from synapse_git.repo import checkout
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.lockable import places, uncommitted_changes
 from synapse_hub.lockable.candidates import ChangeCandidate
-from synapse_hub.lockable.changes import ClonePlace, UnmergedChange, Where
+from synapse_hub.lockable.changes import UnmergedChange
 from synapse_hub.lockable.checkout_files import CheckoutFiles, Listing, NoListing
+from synapse_hub.lockable.clone_places import ClonePlace, Where
 from synapse_hub.lockable.clone_refs import CloneRefs
 from synapse_hub.lockable.clone_view import CloneView
 from synapse_hub.lockable.edits import UncommittedFile

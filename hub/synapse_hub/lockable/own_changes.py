@@ -10,7 +10,9 @@ from typing import NamedTuple
 
 from synapse_git.claimed_work.report import ReportedFile
 from synapse_hub.lockable import lineage
-from synapse_hub.lockable.changes import BlobId, ClaimPath, ClonePlace, Lineage, UnmergedChange, VersionId
+from synapse_hub.lockable.changes import BlobId, Lineage, UnmergedChange, VersionId
+from synapse_hub.lockable.claim_paths import ClaimPath
+from synapse_hub.lockable.clone_places import ClonePlace
 from synapse_hub.lockable.lineage import FileState, MadeHere
 
 

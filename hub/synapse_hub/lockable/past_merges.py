@@ -14,15 +14,8 @@ from collections.abc import Collection, Iterable, Mapping
 from msgspec.structs import replace
 
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.lockable.changes import (
-    ClaimPath,
-    UnmergedChange,
-    VersionId,
-    VersionsByPath,
-    claim_path,
-    lockable_paths,
-    versions_of,
-)
+from synapse_hub.lockable.changes import UnmergedChange, VersionId, VersionsByPath, versions_of
+from synapse_hub.lockable.claim_paths import ClaimPath, claim_path, lockable_paths
 from synapse_hub.lockable.ledger import KEPT_S, Ledger, Replaced
 from synapse_hub.lockable.making import ReceivedFile
 from synapse_hub.lockable.present_work import PresentWork

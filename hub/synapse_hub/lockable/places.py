@@ -4,7 +4,7 @@ import os
 
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.lockable.branches import RefTip
-from synapse_hub.lockable.changes import ClonePlace, Where
+from synapse_hub.lockable.clone_places import ClonePlace, Where
 from synapse_hub.lockable.clone_refs import CloneRefs
 from synapse_hub.lockable.unmerged_commits import BasedCommit
 

@@ -16,7 +16,8 @@ from synapse_git.base.repo_paths import fold
 from synapse_git.claimed_work.report import WorkReport
 from synapse_hub.core.claim import Claim
 from synapse_hub.lockable import new_claims, reports, silencing
-from synapse_hub.lockable.changes import ChangesByPath, ClaimPath, ClaimsByPath, UnmergedChange, by_path, listed_paths
+from synapse_hub.lockable.changes import ChangesByPath, UnmergedChange, by_path
+from synapse_hub.lockable.claim_paths import ClaimPath, ClaimsByPath, listed_paths
 from synapse_hub.lockable.claim_steps import ClaimSteps, DropFiles, FreeFiles, ReportFiles, TakeFiles
 from synapse_hub.lockable.known_claims import ProjectClaims, is_colleagues
 

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from synapse_git.protocol.alerts import Alert
 from synapse_hub.lockable import alerts, ledger_upkeep, merge_proofs, plan, plan_inputs, users_edits
 from synapse_hub.lockable.alerts import FileAtRisk
-from synapse_hub.lockable.changes import ClaimPath
+from synapse_hub.lockable.claim_paths import ClaimPath
 from synapse_hub.lockable.claim_steps import ClaimSteps
 from synapse_hub.lockable.hints import Hints
 from synapse_hub.lockable.merge_questions import MergeAnswers

@@ -4,7 +4,8 @@ from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable.changes import ClaimPath, VersionsByPath
+from synapse_hub.lockable.changes import VersionsByPath
+from synapse_hub.lockable.claim_paths import ClaimPath
 
 
 class PresentWork(NamedTuple):

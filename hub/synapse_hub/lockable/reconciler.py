@@ -27,7 +27,7 @@ from synapse_hub.lockable import (
     releases,
     typed_claim_merges,
 )
-from synapse_hub.lockable.changes import ClaimPath, listed_paths
+from synapse_hub.lockable.claim_paths import ClaimPath, listed_paths
 from synapse_hub.lockable.foresight import Foresight
 from synapse_hub.lockable.reconciled_projects import ReconciledProjects
 from synapse_hub.lockable.surroundings import Surroundings

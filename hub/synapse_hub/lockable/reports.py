@@ -13,7 +13,9 @@ from typing import NamedTuple
 
 from synapse_git.base.repo_paths import to_wire
 from synapse_git.claimed_work.report import FileLine, ReportedBranch, ReportedFile, WorkReport
-from synapse_hub.lockable.changes import BaseBranch, ChangesByPath, ClaimPath, UnmergedChange, Where
+from synapse_hub.lockable.changes import ChangesByPath, UnmergedChange
+from synapse_hub.lockable.claim_paths import ClaimPath
+from synapse_hub.lockable.clone_places import BaseBranch, Where
 
 
 class _FileSummary(NamedTuple):

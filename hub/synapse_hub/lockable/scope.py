@@ -14,7 +14,7 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub.core.claim import Claim
 from synapse_hub.lockable.attributes import LockableAttribute, Lookup
-from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath, claim_path
+from synapse_hub.lockable.claim_paths import ClaimPath, ClaimsByPath, claim_path
 from synapse_hub.lockable.clone_entries import CloneLedger
 from synapse_hub.lockable.saves import Save
 from synapse_hub.lockable.unmerged_commits import BasedCommit, Diffs

@@ -12,8 +12,10 @@ from synapse_git.agents import agent_names
 from synapse_hub.core.claim import Claim, TaskKey, machine_of
 from synapse_hub.core.notices import EndCause
 from synapse_hub.lockable import alerts, merge_records
-from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath, Where, versions_of
+from synapse_hub.lockable.changes import versions_of
+from synapse_hub.lockable.claim_paths import ClaimPath, ClaimsByPath
 from synapse_hub.lockable.claim_steps import ClaimStep, DropFiles, FreeFiles, ReportFiles, TakeFiles
+from synapse_hub.lockable.clone_places import Where
 from synapse_hub.lockable.project_state import ProjectState
 from synapse_hub.lockable.surroundings import Surroundings
 from synapse_hub.service.team.claim_records import narrowed

@@ -10,8 +10,9 @@ from collections.abc import Iterable, Sequence
 
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.notices import EndCause
-from synapse_hub.lockable.changes import ClaimPath, ClaimsByPath, VersionId, VersionsByPath
+from synapse_hub.lockable.changes import VersionId, VersionsByPath
 from synapse_hub.lockable.claim_ends import ClaimEnd
+from synapse_hub.lockable.claim_paths import ClaimPath, ClaimsByPath
 
 
 def silenced(ends: Iterable[ClaimEnd], held: Sequence[Claim] = ()) -> dict[ClaimPath, set[VersionId]]:

@@ -10,7 +10,8 @@ from synapse_git.repo.file_versions import FileVersion
 from synapse_hub.lockable import learning, places
 from synapse_hub.lockable.branches import RefTip, Stashed
 from synapse_hub.lockable.candidates import ChangeCandidate
-from synapse_hub.lockable.changes import UnmergedChange, Where
+from synapse_hub.lockable.changes import UnmergedChange
+from synapse_hub.lockable.clone_places import Where
 from synapse_hub.lockable.clone_view import CloneView
 from synapse_hub.lockable.merge_bases import NO_REF
 from synapse_hub.lockable.saves import Save

@@ -8,7 +8,7 @@ from collections.abc import Hashable, Sequence
 from typing import NamedTuple
 
 from synapse_hub.core.claim import TaskKey
-from synapse_hub.lockable.changes import ClaimPath
+from synapse_hub.lockable.claim_paths import ClaimPath
 from synapse_hub.lockable.claim_steps import ClaimStep, ClaimSteps, DropFiles, FreeFiles, ReportFiles, TakeFiles
 
 # The refusal when the limit on claims is reached. The user gets an alert, and a retry would not help.

@@ -15,7 +15,8 @@ from synapse_git.repo.file_versions import FileVersion
 from synapse_hub.lockable import learning
 from synapse_hub.lockable.attributes import Lookup
 from synapse_hub.lockable.candidates import ChangeCandidate
-from synapse_hub.lockable.changes import ClonePlace, UnmergedChange, Where
+from synapse_hub.lockable.changes import UnmergedChange
+from synapse_hub.lockable.clone_places import ClonePlace, Where
 from synapse_hub.lockable.clone_view import CloneView
 from synapse_hub.lockable.comparing import FileComparer, MergeQuestion
 from synapse_hub.lockable.edits import UncommittedFile

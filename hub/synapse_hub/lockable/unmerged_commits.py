@@ -14,7 +14,7 @@ from synapse_git.claimed_work import file_changes
 from synapse_git.claimed_work.file_changes import Change, Span
 from synapse_git.repo import ancestry, commit_lists, git
 from synapse_git.repo.commit_lists import Commit
-from synapse_hub.lockable.changes import BaseBranch
+from synapse_hub.lockable.clone_places import BaseBranch
 from synapse_hub.lockable.ledger import KEPT_S
 
 _MAX_CACHED_DIFFS = 20_000

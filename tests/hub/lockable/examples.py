@@ -4,7 +4,8 @@ import hashlib
 
 from synapse_git.claimed_work.report import FileLine, ReportedFile, WorkReport
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable.changes import BaseBranch, ClonePlace, UnmergedChange, Where
+from synapse_hub.lockable.changes import UnmergedChange
+from synapse_hub.lockable.clone_places import BaseBranch, ClonePlace, Where
 from tests.model_based.takeovers import NAMESPACE, key_of
 
 MAIN = BaseBranch("main", "0" * 40, "origin/main", "git pull")

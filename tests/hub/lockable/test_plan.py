@@ -12,9 +12,9 @@ from synapse_hub.core.events import made_from
 from synapse_hub.core.notices import EndCause
 from synapse_hub.core.refusals import Decided
 from synapse_hub.lockable import plan
-from synapse_hub.lockable.changes import Where
 from synapse_hub.lockable.claim_ends import ClaimEnd
 from synapse_hub.lockable.claim_steps import DropFiles, FreeFiles, ReportFiles, TakeFiles
+from synapse_hub.lockable.clone_places import Where
 from synapse_hub.lockable.known_claims import ProjectClaims
 from tests.faults.scale import times
 from tests.hub.lockable.examples import change, claim
