@@ -1,12 +1,7 @@
 """Define the unmerged change of a file, which `observing` finds and `plan` decides on.
 
-Say main has the picture A. Ben has pushed B on a branch, and Ana has saved C on top of that branch. Her change has:
-
-    versions   {C}         what she has made
-    made_on    {B}         the unmerged work that she has started from
-    includes   {A, B, C}   all that her file descends from, so that merging it loses none of them
-
-A picture has one version, which is its blob. A text file has one version for each hunk.
+A "version" is the id of one hunk of a text file, or of a binary file's whole content. The examples below are about
+story.txt: Ben has pushed the hunk B on a branch, and Ana has added the hunk C on top of that branch.
 """
 
 from collections.abc import Iterable
@@ -17,36 +12,35 @@ from msgspec.structs import replace
 from synapse_git.claimed_work.report import ReportedFile
 from synapse_hub.lockable.claim_paths import ClaimPath
 from synapse_hub.lockable.clone_places import ClonePlace, Where
+from synapse_hub.lockable.version_ids import Lineage, VersionId, VersionsByPath
 
 type GitPath = str
-type BlobId = str
-type VersionId = str
-"""Identifies a hunk or a whole binary file against the merge base. It stays the same in a rebase."""
-type Lineage = frozenset[VersionId | BlobId]
-"""Earlier states of a file. Each is listed both by its versions and by its blob, so that either can be looked up."""
+"""A path as Git prints it in the file's own clone or submodule."""
 
 
 class UnmergedChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, gc=False):
-    """What this machine has changed in one file, as one place has it.
+    """What this machine has changed in one file, as one checkout, branch or stash has it."""
 
-    Attributes:
-        file: the file's mode and blob in that place, and Git's path of it.
-        versions: never empty. The module's example shows it, and the next two fields.
-        made_at: the Unix time of its newest version.
-        is_outdated: the base branch has a version that is not in ``includes``.
-        is_mixed: somebody else has changed the file further.
-        is_lockable: the file has Git's attribute ``lockable``. Others are observed only after a claim on them was lost.
-    """
-
+    # The file's name in claims. It differs from `git_path` in a submodule, and where Git ignores case.
     path: ClaimPath
+    # Its mode and blob in that place.
     file: ReportedFile
     place: ClonePlace
+
+    # The versions that were made on this machine: for Ana, C. There is at least one.
     versions: frozenset[VersionId]
+    # The unmerged work that those were made on top of: B.
     made_on: Lineage = frozenset()
+    # All that the file descends from: B, C, and the file as its merge base has it.
     includes: Lineage
+    # The Unix time of the newest of `versions`.
     made_at: float
+
+    # The base branch has changed the file meanwhile, as when somebody else's pull request was merged.
     is_outdated: bool = False
+    # The place also has a colleague's later work, as when Ben has pushed a hunk D on top of C.
     is_mixed: bool = False
+    # False for a file without Git's attribute `lockable`. Its change claims nothing, and can only raise an alert.
     is_lockable: bool = True
 
     @property
@@ -63,7 +57,6 @@ class UnmergedChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tr
 
 
 type ChangesByPath = dict[ClaimPath, list[UnmergedChange]]
-type VersionsByPath = dict[ClaimPath, frozenset[VersionId]]
 
 
 def by_path(changes: Iterable[UnmergedChange]) -> ChangesByPath:

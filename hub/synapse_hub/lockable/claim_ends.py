@@ -10,7 +10,7 @@ from synapse_git.agents import agent_names
 from synapse_git.base.claim_kinds import ClaimKind
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.notices import EndCause
-from synapse_hub.lockable.changes import VersionsByPath
+from synapse_hub.lockable.version_ids import VersionsByPath
 
 
 class ClaimEnd(msgspec.Struct, frozen=True):

@@ -9,8 +9,9 @@ This module does no I/O.
 from collections.abc import Iterable, Sequence
 
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable.changes import UnmergedChange, VersionsByPath
+from synapse_hub.lockable.changes import UnmergedChange
 from synapse_hub.lockable.claim_paths import ClaimsByPath, lockable_paths
+from synapse_hub.lockable.version_ids import VersionsByPath
 
 
 def protected(own: Sequence[Claim], existing: VersionsByPath) -> VersionsByPath:

@@ -6,7 +6,8 @@ file. It stays the same when the change is committed, rebased or squashed.
 
 import msgspec
 
-from synapse_hub.lockable.changes import BlobId, GitPath, Lineage, UnmergedChange, VersionId
+from synapse_hub.lockable.changes import GitPath, UnmergedChange
+from synapse_hub.lockable.version_ids import BlobId, Lineage, VersionId
 
 
 class Made(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):

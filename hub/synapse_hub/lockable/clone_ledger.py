@@ -10,9 +10,10 @@ from collections.abc import Collection, Mapping
 
 from synapse_git.base import os_paths
 from synapse_git.repo import checkout, refs
-from synapse_hub.lockable.changes import GitPath, UnmergedChange, VersionId
+from synapse_hub.lockable.changes import GitPath, UnmergedChange
 from synapse_hub.lockable.clone_entries import CloneLedger, Made
 from synapse_hub.lockable.ledger import KEPT_S
+from synapse_hub.lockable.version_ids import VersionId
 
 type MadeByPath = dict[GitPath, dict[VersionId, Made]]
 

@@ -36,7 +36,7 @@ class BaseBranch(msgspec.Struct, frozen=True):
 
 
 class ClonePlace(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """One place. A stash, and a branch that is not checked out, are in no checkout.
+    """Where a change is, and how to run Git there. A stash is in no checkout, and a branch need not be in one.
 
     Attributes:
         repository: the common git dir of the clone. For a submodule, it is that of the outermost superproject.
@@ -44,6 +44,7 @@ class ClonePlace(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         worktree: the id by which claims name the checkout ``root``.
         prefix: the path of a submodule in its superproject.
         git_dir: the git dir of the place's checkout, or '' if it is in none.
+        branch: '' for a stash and for a detached HEAD.
         commit: the branch's tip, or the commit that an uncommitted change rests on.
         is_ours: this clone has created the branch's last commit, or has pushed to the branch.
         is_unseen: the place cannot be read now, so this is how it was last seen.

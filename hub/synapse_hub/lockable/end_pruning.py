@@ -16,12 +16,12 @@ from msgspec.structs import replace
 
 from synapse_git.base.repo_paths import paths_to_wire
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable.changes import VersionsByPath
 from synapse_hub.lockable.claim_ends import ClaimEnd
 from synapse_hub.lockable.claim_paths import ClaimPath, ClaimsByPath, covered_paths
 from synapse_hub.lockable.ends import LATE_S
 from synapse_hub.lockable.present_work import PresentWork
 from synapse_hub.lockable.silencing import silenced_by
+from synapse_hub.lockable.version_ids import VersionsByPath
 from synapse_hub.service.team.claim_records import narrowed
 
 

@@ -15,10 +15,10 @@ from synapse_hub.core import notices
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.events import MessageSent
 from synapse_hub.core.notices import EndCause
-from synapse_hub.lockable.changes import VersionsByPath
 from synapse_hub.lockable.claim_ends import ClaimEnd
 from synapse_hub.lockable.claim_paths import ClaimsByPath
 from synapse_hub.lockable.ledger import Ledger
+from synapse_hub.lockable.version_ids import VersionsByPath
 from synapse_hub.service.team.claim_records import narrowed, paths_of
 
 LATE_S = 60.0

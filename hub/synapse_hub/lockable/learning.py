@@ -9,11 +9,11 @@ Paths are Git's. Functions may raise `CheckoutError`.
 from collections.abc import Sequence
 
 from synapse_git.claimed_work.file_changes import Change
-from synapse_hub.lockable.changes import VersionId
 from synapse_hub.lockable.clone_view import CloneView
 from synapse_hub.lockable.comparing import FileComparer, MergeQuestion
 from synapse_hub.lockable.making import SavedStates
 from synapse_hub.lockable.saves import CopyFinder, Save
+from synapse_hub.lockable.version_ids import VersionId
 
 
 def learn(view: CloneView, saves: Sequence[Save]) -> None:

@@ -19,10 +19,10 @@ from msgspec.structs import replace
 from synapse_git.base import digests
 from synapse_git.base.versioned_files import Format
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable.changes import VersionId, VersionsByPath
 from synapse_hub.lockable.claim_ends import ClaimEnd
 from synapse_hub.lockable.claim_paths import ClaimPath
 from synapse_hub.lockable.clone_entries import CloneLedger
+from synapse_hub.lockable.version_ids import VersionId, VersionsByPath
 
 FORMAT = Format(version=1, max_bytes=256 << 20)
 KEPT_S = 30 * 86_400

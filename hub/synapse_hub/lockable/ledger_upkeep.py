@@ -8,11 +8,12 @@ import time
 from collections.abc import Collection, Mapping
 
 from synapse_hub.lockable import claimed_versions, end_pruning, inherited_files, past_merges
-from synapse_hub.lockable.changes import VersionId, versions_of
+from synapse_hub.lockable.changes import versions_of
 from synapse_hub.lockable.claim_paths import ClaimPath
 from synapse_hub.lockable.owner import OwnersWord
 from synapse_hub.lockable.present_work import PresentWork
 from synapse_hub.lockable.project_state import ProjectState
+from synapse_hub.lockable.version_ids import VersionId
 
 
 def update(

@@ -9,8 +9,8 @@ This module does no I/O.
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from synapse_hub.lockable.changes import BlobId, Lineage, VersionId
 from synapse_hub.lockable.clone_entries import Made
+from synapse_hub.lockable.version_ids import BlobId, Lineage, VersionId
 
 type MadeHere = Mapping[VersionId, Made]
 """The unmerged versions of one file that were made in this clone."""

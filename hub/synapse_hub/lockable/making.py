@@ -17,10 +17,11 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from synapse_hub.lockable import lineage
-from synapse_hub.lockable.changes import BlobId, GitPath, VersionId
+from synapse_hub.lockable.changes import GitPath
 from synapse_hub.lockable.clone_entries import Made
 from synapse_hub.lockable.lineage import FileState, MadeHere
 from synapse_hub.lockable.saves import Save
+from synapse_hub.lockable.version_ids import BlobId, VersionId
 
 
 class ReceivedFile(NamedTuple):

@@ -10,10 +10,11 @@ from typing import NamedTuple
 
 from synapse_git.claimed_work.report import ReportedFile
 from synapse_hub.lockable import lineage
-from synapse_hub.lockable.changes import BlobId, Lineage, UnmergedChange, VersionId
+from synapse_hub.lockable.changes import UnmergedChange
 from synapse_hub.lockable.claim_paths import ClaimPath
 from synapse_hub.lockable.clone_places import ClonePlace
 from synapse_hub.lockable.lineage import FileState, MadeHere
+from synapse_hub.lockable.version_ids import BlobId, Lineage, VersionId
 
 
 class FileHistory(NamedTuple):

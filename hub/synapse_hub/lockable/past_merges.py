@@ -14,11 +14,12 @@ from collections.abc import Collection, Iterable, Mapping
 from msgspec.structs import replace
 
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.lockable.changes import UnmergedChange, VersionId, VersionsByPath, versions_of
+from synapse_hub.lockable.changes import UnmergedChange, versions_of
 from synapse_hub.lockable.claim_paths import ClaimPath, claim_path, lockable_paths
 from synapse_hub.lockable.ledger import KEPT_S, Ledger, Replaced
 from synapse_hub.lockable.making import ReceivedFile
 from synapse_hub.lockable.present_work import PresentWork
+from synapse_hub.lockable.version_ids import VersionId, VersionsByPath
 
 
 def add(ledger: Ledger, here: Checkout, files: Iterable[ReceivedFile]) -> None:

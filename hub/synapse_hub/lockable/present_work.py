@@ -4,8 +4,8 @@ from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable.changes import VersionsByPath
 from synapse_hub.lockable.claim_paths import ClaimPath
+from synapse_hub.lockable.version_ids import VersionsByPath
 
 
 class PresentWork(NamedTuple):

@@ -10,9 +10,9 @@ from collections.abc import Iterable, Sequence
 
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.notices import EndCause
-from synapse_hub.lockable.changes import VersionId, VersionsByPath
 from synapse_hub.lockable.claim_ends import ClaimEnd
 from synapse_hub.lockable.claim_paths import ClaimPath, ClaimsByPath
+from synapse_hub.lockable.version_ids import VersionId, VersionsByPath
 
 
 def silenced(ends: Iterable[ClaimEnd], held: Sequence[Claim] = ()) -> dict[ClaimPath, set[VersionId]]:
