@@ -57,7 +57,7 @@ class _Questions(NamedTuple):
 def read(here: Checkout, compare: FileComparer, candidates: Sequence[ChangeCandidate]) -> list[FileFacts]:
     """Return the facts about each candidate in the clone of ``here``."""
     questions = [_questions(compare, candidate) for candidate in candidates]
-    # Git answers all questions in two batches, and `compare` caches the answers.
+    # Two batches fill the caches of `compare`, so that few candidates need a Git process of their own.
     compare.load(*asked.diffs for asked in questions)
     compare.load_received(asked.received for asked in questions)
     return [_facts(here, compare, candidate, asked) for candidate, asked in zip(candidates, questions, strict=True)]

@@ -9,8 +9,8 @@ from collections.abc import Collection
 
 from synapse_git.repo import ancestry, git, refs
 from synapse_git.repo.checkout import Checkout
+from synapse_hub import hook_patience
 from synapse_hub.core.claim import machine_of
-from synapse_hub.hook_patience import wait_s
 from synapse_hub.lockable import edits
 from synapse_hub.lockable.claim_paths import ClaimsByPath, claim_path
 from synapse_hub.lockable.reconciled_projects import ReconciledProjects
@@ -26,7 +26,7 @@ def claim_staged(projects: ReconciledProjects, here: Checkout, index: git.Access
         return []
     worker = projects.get_or_add(here.namespace()).worker
     worker.note_commit(os.path.realpath(here.git_dir), [staged[path].new for path in lockable])
-    worker.wait_until_protected(wait_s())
+    hook_patience.wait(worker.wait_until_protected)
     return lockable
 
 

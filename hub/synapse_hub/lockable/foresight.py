@@ -15,8 +15,8 @@ from typing import NamedTuple
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
+from synapse_hub import hook_patience
 from synapse_hub.core.claim import Claim, machine_of
-from synapse_hub.hook_patience import wait_s
 from synapse_hub.lockable import alerts, merge_questions, new_claims
 from synapse_hub.lockable.alerts import OwnersVersions
 from synapse_hub.lockable.changes import UnmergedChange
@@ -44,7 +44,7 @@ class Foreseen(NamedTuple):
 
 
 class Foresight(NamedTuple):
-    """What an edit of some files would do. It is not complete if a slow pass has kept the latest changes unknown."""
+    """What an edit of some files would do. It is not complete if the pass over the clone was late, or has failed."""
 
     files: list[Foreseen]
     is_complete: bool
@@ -56,7 +56,7 @@ def foresee(projects: ReconciledProjects, here: Checkout, lockable: Collection[s
     state = project.state
     # The watcher may not have reported the last save of these files yet.
     project.worker.note_saved(os.path.realpath(here.git_dir), lockable)
-    is_up_to_date = project.worker.wait_until_protected(wait_s())
+    is_up_to_date = hook_patience.wait(project.worker.wait_until_protected)
     changes = planned_changes(projects, here, lockable)
     if changes is None:
         return Foresight(files=[], is_complete=False)
@@ -72,7 +72,8 @@ def foresee(projects: ReconciledProjects, here: Checkout, lockable: Collection[s
         rival = alerts.rival(change, state.live.get(change.path, []))
         newer = _newer_blob(here, change, unfetched)
         foreseen.append(Foreseen(change, rival.place if rival else None, newer, absent_holder))
-    return Foresight(foreseen, is_complete=is_up_to_date)
+    has_failed = os.path.realpath(here.outer.common_dir) in state.clones.problems
+    return Foresight(foreseen, is_complete=is_up_to_date and not has_failed)
 
 
 def _absent_holder(change: UnmergedChange, claims_on_file: Sequence[Claim], away: Collection[str]) -> str:
@@ -102,7 +103,7 @@ def takeable(projects: ReconciledProjects, here: Checkout, paths: Collection[Cla
     if not candidates:
         return set()
     # The checkout may have got the holder's version just now.
-    project.worker.wait_until_protected(wait_s())
+    hook_patience.wait(project.worker.wait_until_protected)
     git_paths = [path.removeprefix(f"{here.prefix}/") for path in Spelling(here).all(candidates)]
     changes = planned_changes(projects, here, projects.lockable(here, git_paths)) or []
     return {change.path for change in changes if new_claims.takes_over([change], claims.on(change.path))}
@@ -116,9 +117,9 @@ def _has_colleagues_versions(claims: ClaimsByPath, path: ClaimPath) -> bool:
 def planned_changes(
     projects: ReconciledProjects, here: Checkout, lockable: Collection[str]
 ) -> list[UnmergedChange] | None:
-    """Return the changes that an edit would make. Return None if a pass is still reading the clones after the wait."""
+    """Return the changes that an edit would make. Return None if another thread is reading the clones for too long."""
     state = projects.get_or_add(here.namespace()).state
-    if not state.lock.acquire(timeout=wait_s()):
+    if not hook_patience.wait(lambda timeout_s: state.lock.acquire(timeout=timeout_s)):
         return None
     try:
         clone = state.clones.of(here)

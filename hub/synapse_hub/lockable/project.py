@@ -41,7 +41,7 @@ class ProjectReconciler:
         """Run one pass. Return false if something is left to try again. Raises: SynapseError, OSError.
 
         ``on_protected`` is called once the files are claimed and the alerts are shown, since a hook waits for that.
-        It is not called if nothing has changed since the last pass.
+        A pass that stops early, since nothing has changed, does not call it.
         """
         word = own_claims.refresh(self._state)
         scanning.scan(self._state, word, hints)

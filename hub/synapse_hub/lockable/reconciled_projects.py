@@ -11,9 +11,9 @@ from typing import NamedTuple
 from synapse_git.base.constants import HUB_AGENT
 from synapse_git.repo import lockable_files, settings
 from synapse_git.repo.checkout import Checkout
+from synapse_hub import hook_patience
 from synapse_hub.core.events import Event, MessageSent
 from synapse_hub.event_loop import EventLoop
-from synapse_hub.hook_patience import wait_s
 from synapse_hub.lockable.observing import Clone
 from synapse_hub.lockable.project import ProjectReconciler
 from synapse_hub.lockable.project_state import ProjectState
@@ -98,7 +98,7 @@ class ReconciledProjects:
         return sorted(clone.checkouts.lockable(here, paths)) if clone and clone.has_lockable else []
 
     def has_lockable(self, here: Checkout) -> bool:
-        """Return true if a checkout's clone has lockable files. If no pass has seen the checkout, wait for one."""
+        """Return true if a checkout's clone may have lockable files. If no pass has seen it, wait for one."""
         if not settings.LOCKABLE.is_on(here.settings):
             return False
         is_late = not self._ensure_observed(here)
@@ -114,7 +114,7 @@ class ReconciledProjects:
             return True
         namespace = here.namespace(create=True)
         self._around.register(here)
-        return self.get_or_add(namespace).worker.wait_until_protected(wait_s())
+        return hook_patience.wait(self.get_or_add(namespace).worker.wait_until_protected)
 
     def _clone_of(self, here: Checkout) -> Clone | None:
         project = self.get(here.namespace())

@@ -15,10 +15,10 @@ from synapse_git.base import os_paths
 from synapse_git.claimed_work.report import WorkReport
 from synapse_git.repo import git
 from synapse_git.repo.checkout import Checkout
+from synapse_hub import hook_patience
 from synapse_hub.core.claim import Claim, TaskKey, machine_of
 from synapse_hub.core.commands import ReleaseClaim
 from synapse_hub.event_loop import EventLoop
-from synapse_hub.hook_patience import wait_s
 from synapse_hub.lockable import (
     claim_reasons,
     commit_hooks,
@@ -97,7 +97,7 @@ class Reconciler:
         """Claim the files that an agent is about to edit. Until `edited`, they stay claimed even if unchanged."""
         worker = self._projects.get_or_add(here.namespace()).worker
         worker.announce(foresight.planned_changes(self._projects, here, lockable) or [])
-        worker.wait_until_protected(wait_s())
+        hook_patience.wait(worker.wait_until_protected)
 
     def edited(self, here: Checkout, paths: Collection[str], *, was_made: bool) -> None:
         """Note that an edit of these `ClaimPath`s is over."""
@@ -119,7 +119,7 @@ class Reconciler:
         project = self._projects.get(here.namespace())
         if not project or not project.state.known.held:
             return True
-        return project.worker.wait_until_finished(wait_s()) and project.reconciler.has_reported
+        return hook_patience.wait(project.worker.wait_until_finished) and project.reconciler.has_reported
 
     # ---- what the services ask ----
 
@@ -133,7 +133,7 @@ class Reconciler:
         """End the colleagues' claims whose merge has just been fetched, so that they refuse no check."""
         project = self._projects.get(namespace)
         if project and project.reconciler.may_prove_more():
-            project.worker.wait_until_protected(wait_s())
+            hook_patience.wait(project.worker.wait_until_protected)
 
     def before_release(self, command: ReleaseClaim, claim: Claim) -> None:
         """Keep the files that somebody on this machine is about to release from being claimed again."""

@@ -7,10 +7,10 @@ The ledger therefore records the release, with the versions that the picture has
 from msgspec.structs import replace
 
 from synapse_git.base import repo_paths
+from synapse_hub import hook_patience
 from synapse_hub.core.claim import Claim
 from synapse_hub.core.commands import ReleaseClaim
 from synapse_hub.core.notices import EndCause
-from synapse_hub.hook_patience import wait_s
 from synapse_hub.lockable.known_claims import is_colleagues
 from synapse_hub.lockable.reconciled_projects import ReconciledProjects
 
@@ -22,7 +22,7 @@ def before_release(projects: ReconciledProjects, command: ReleaseClaim, claim: C
         return
     # A `synapse-git run` may have written a file just now.
     project.worker.note_missed_saves()
-    project.worker.wait_until_finished(wait_s())
+    hook_patience.wait(project.worker.wait_until_finished)
     cause = EndCause.FORCED if command.force else EndCause.RELEASED
     project.state.note_end(_released_part(command, claim), cause)
     project.state.save()

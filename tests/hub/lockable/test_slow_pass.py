@@ -1,4 +1,4 @@
-"""An agent's edit of a lockable file while a pass over the clone takes very long."""
+"""An agent's edit of a lockable file while a pass over the clone takes very long, or fails."""
 
 import shutil
 
@@ -10,7 +10,7 @@ from tests.simulated_agent.agent import SimulatedAgent
 from tests.simulated_agent.routes import OwnProcess
 from tests.support.waiting import settle
 
-TOO_BUSY = "too busy to check the lockable boat.png"
+SKIPPED = "could not look for other versions of the lockable boat.png"
 
 # Only a pass runs `diff-files` with these options.
 HANGING_GIT = """#!/bin/sh
@@ -55,12 +55,21 @@ def test_the_agent_is_told_which_check_was_skipped_and_the_other_checks_finish(b
     hang_flag.touch()
     edit = agent.append("boat.png")
     assert edit.ok
-    assert TOO_BUSY in edit.told
+    assert SKIPPED in edit.told
 
     hang_flag.unlink()
     settle(box)
     assert "boat.png" in box.done("synapse-git", "status")
-    assert TOO_BUSY not in agent.append("boat.png").told
+    assert SKIPPED not in agent.append("boat.png").told
+
+
+def test_the_agent_is_told_if_git_fails_in_the_pass(box, agent):
+    wrapper = box.home / "bin/git"
+    wrapper.write_text(f'#!/bin/sh\ncase "$*" in *--walk-reflogs*) exit 128; esac\nexec {shutil.which("git")} "$@"\n')
+    box.done("git", "branch", "other")
+    edit = agent.append("boat.png")
+    assert edit.ok
+    assert SKIPPED in edit.told
 
 
 def test_the_wait_for_a_colleagues_merge_shares_the_hooks_deadline(box, tmp_path):
@@ -82,4 +91,4 @@ def test_the_wait_for_a_colleagues_merge_shares_the_hooks_deadline(box, tmp_path
             hang_flag.unlink()
         agent.exit()
         assert edit.ok
-        assert TOO_BUSY in edit.told
+        assert SKIPPED in edit.told

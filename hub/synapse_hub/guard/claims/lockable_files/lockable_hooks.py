@@ -102,8 +102,8 @@ class LockableHooks:
 
 def _describe_unchecked(paths: Sequence[str]) -> str:
     return (
-        f"synapse-git: The hub was too busy to check the lockable {path_lists.few(paths)} for newer or unmerged "
-        "versions. If you change it, look for alerts before you commit:  synapse-git status"
+        f"synapse-git: The hub could not look for other versions of the lockable {path_lists.few(paths)} just now. "
+        "Before you commit a change of it, look for alerts:  synapse-git status"
     )
 
 
