@@ -33,8 +33,11 @@ def follow(store: Store, worktree: int, drafts: Sequence[Draft]) -> None:
     """Correct the removers in each draft whose writer has earlier renamed the file at that path."""
     recorded_files = cache(lambda: store.files(worktree, FileSet.NOT_IGNORED))
     for draft in drafts:
-        mover = draft.cause.writer
-        removals = moved_removals.candidates(draft, mover)
+        mover, last_recorded, lines = draft.cause.writer, draft.reading.old, draft.owned.lines
+        # A file without a record has no removals, and a binary file has no lines.
+        if last_recorded is None or lines is None:
+            continue
+        removals = moved_removals.candidates(last_recorded.ownership, lines, mover)
         if not removals:
             continue
         other_files = (state for path, state in recorded_files().items() if path != draft.path)
