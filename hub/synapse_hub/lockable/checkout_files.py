@@ -11,7 +11,8 @@ from typing import NamedTuple
 from synapse_git.base.errors import SynapseError
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.lockable.clone_refs import CloneRefs
-from synapse_hub.lockable.edits import Edits, GitIsWriting, UncommittedFile
+from synapse_hub.lockable.edits import Edits, GitIsWriting
+from synapse_hub.lockable.file_edits import UncommittedFile
 from synapse_hub.lockable.hints import CheckoutHints
 from synapse_hub.lockable.scope import ObservedFiles
 from synapse_hub.lockable.unmerged_commits import BasedCommit
@@ -80,6 +81,6 @@ class CheckoutFiles:
         def observed_among(paths: Collection[str]) -> set[str]:
             return self._observed.select(head, paths, self.attributes).paths
 
-        self._edits.ask_git(None if hints.is_thorough else hints.saved)
-        files = self._edits.read(observed_among, self._observed.untracked(self._git_dir), known_blobs)
+        status = self._edits.ask_git(None if hints.is_thorough else hints.saved)
+        files = self._edits.read(status, observed_among, self._observed.untracked(self._git_dir), known_blobs)
         return Listing(files, self.stamp())

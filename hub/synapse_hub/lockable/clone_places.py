@@ -63,5 +63,9 @@ class ClonePlace(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     is_unseen: bool = False
 
     @property
+    def is_in_checkout(self) -> bool:
+        return bool(self.git_dir)
+
+    @property
     def is_committed(self) -> bool:
         return self.where in (Where.BRANCH, Where.FETCHED)

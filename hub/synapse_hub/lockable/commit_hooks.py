@@ -11,7 +11,7 @@ from synapse_git.repo import ancestry, git, refs
 from synapse_git.repo.checkout import Checkout
 from synapse_hub import hook_patience
 from synapse_hub.core.claim import machine_of
-from synapse_hub.lockable import edits
+from synapse_hub.lockable import index_diffs
 from synapse_hub.lockable.claim_paths import ClaimsByPath, claim_path
 from synapse_hub.lockable.reconciled_projects import ReconciledProjects
 
@@ -20,7 +20,7 @@ def claim_staged(projects: ReconciledProjects, here: Checkout, index: git.Access
     """Claim the lockable files of the commit, and return them."""
     if not projects.has_lockable(here) or not refs.head(here.git_dir):
         return []
-    staged = edits.staged(index)
+    staged = index_diffs.staged(index)
     lockable = projects.lockable(here, staged.keys())
     if not lockable:
         return []
@@ -56,6 +56,6 @@ def harmless(projects: ReconciledProjects, here: Checkout, index: git.Access, pa
     without_typed_claim = {
         path for path in held if all(claim.is_lockable for claim in colleagues.on(claim_path(here, path)))
     }
-    restored = held - edits.staged(index, since=merge_base).keys()
-    merged_cleanly = edits.merged_by_git(here, index, without_typed_claim)
+    restored = held - index_diffs.staged(index, since=merge_base).keys()
+    merged_cleanly = index_diffs.merged_by_git(here, index, without_typed_claim)
     return restored | merged_cleanly

@@ -17,11 +17,11 @@ from synapse_git.repo.checkout import Checkout
 from synapse_git.repo.spelling import Spelling
 from synapse_hub import hook_patience
 from synapse_hub.core.claim import Claim, machine_of
-from synapse_hub.lockable import alerts, merge_questions, new_claims
-from synapse_hub.lockable.alerts import OwnersVersions
+from synapse_hub.lockable import merge_questions, new_claims, rivals
 from synapse_hub.lockable.changes import UnmergedChange
 from synapse_hub.lockable.claim_paths import ClaimPath, ClaimsByPath
 from synapse_hub.lockable.clone_places import ClonePlace
+from synapse_hub.lockable.files_at_risk import OwnersVersions
 from synapse_hub.lockable.merge_questions import FileOnBase
 from synapse_hub.lockable.reconciled_projects import ReconciledProjects
 
@@ -69,7 +69,7 @@ def foresee(projects: ReconciledProjects, here: Checkout, lockable: Collection[s
     foreseen = []
     for change in changes:
         absent_holder = _absent_holder(change, list(colleagues.on(change.path)), away)
-        rival = alerts.rival(change, state.live.get(change.path, []))
+        rival = rivals.of(change, state.live.get(change.path, []))
         newer = _newer_blob(here, change, unfetched)
         foreseen.append(Foreseen(change, rival.place if rival else None, newer, absent_holder))
     has_failed = os.path.realpath(here.outer.common_dir) in state.clones.problems

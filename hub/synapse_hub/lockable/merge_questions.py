@@ -17,10 +17,10 @@ from synapse_git.protocol.alerts import Alert, AlertCause
 from synapse_git.repo import ancestry, git
 from synapse_hub.core.claim import TaskKey, machine_of
 from synapse_hub.core.merged_versions import MergedVersion
-from synapse_hub.lockable.alerts import OwnersVersions
 from synapse_hub.lockable.changes import ChangesByPath, UnmergedChange
 from synapse_hub.lockable.claim_paths import ClaimPath
 from synapse_hub.lockable.clones import ProjectClones
+from synapse_hub.lockable.files_at_risk import OwnersVersions
 from synapse_hub.lockable.owner import OwnersWord, ProjectOwner
 
 _MAX_CACHED = 1024

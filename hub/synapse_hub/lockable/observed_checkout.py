@@ -17,7 +17,7 @@ from synapse_hub.lockable.checkout_files import CheckoutFiles, Listing, NoListin
 from synapse_hub.lockable.clone_places import ClonePlace, Where
 from synapse_hub.lockable.clone_refs import CloneRefs
 from synapse_hub.lockable.clone_view import CloneView
-from synapse_hub.lockable.edits import UncommittedFile
+from synapse_hub.lockable.file_edits import UncommittedFile
 from synapse_hub.lockable.hints import CheckoutHints
 from synapse_hub.lockable.scope import ObservedFiles
 from synapse_hub.lockable.uncommitted_changes import EditedCheckout, UncommittedChanges

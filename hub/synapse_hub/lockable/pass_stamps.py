@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 from synapse_hub.core.claim import Claim
 from synapse_hub.lockable import users_edits
-from synapse_hub.lockable.alerts import FileAtRisk
 from synapse_hub.lockable.changes import UnmergedChange
 from synapse_hub.lockable.claim_ends import ClaimEnd
 from synapse_hub.lockable.clone_refs import CloneRefs
+from synapse_hub.lockable.files_at_risk import FileAtRisk
 from synapse_hub.lockable.hints import Hints
 from synapse_hub.lockable.merge_questions import MergeQuestion
 from synapse_hub.lockable.owner import OwnersWord

@@ -9,9 +9,9 @@ from typing import NamedTuple
 
 from synapse_git.protocol.alerts import Alert
 from synapse_hub.lockable import alerts, ledger_upkeep, merge_proofs, plan, plan_inputs, users_edits
-from synapse_hub.lockable.alerts import FileAtRisk
 from synapse_hub.lockable.claim_paths import ClaimPath
 from synapse_hub.lockable.claim_steps import ClaimSteps
+from synapse_hub.lockable.files_at_risk import FileAtRisk
 from synapse_hub.lockable.hints import Hints
 from synapse_hub.lockable.merge_questions import MergeAnswers
 from synapse_hub.lockable.owner import OwnersWord
@@ -71,7 +71,7 @@ class Planner:
             live=inputs.live,
             known=inputs.known,
             users_files=users_edits.at_risk(self.state, self.around, inputs.known.claims),
-            observed=[FileAtRisk.of(change) for change in all_changes],
-            owners=self.merge_answers.for_alerts(inputs.live, shown_so_far),
+            all_changed_files=[FileAtRisk.of(change) for change in all_changes],
+            unfetched=self.merge_answers.for_alerts(inputs.live, shown_so_far),
             over_limit=over_limit,
         )

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from synapse_git.agents import agent_names
 from synapse_hub.core.claim import Claim, TaskKey, machine_of
 from synapse_hub.core.notices import EndCause
-from synapse_hub.lockable import alerts, merge_records
+from synapse_hub.lockable import alert_texts, merge_records
 from synapse_hub.lockable.changes import versions_of
 from synapse_hub.lockable.claim_paths import ClaimPath, ClaimsByPath
 from synapse_hub.lockable.claim_steps import ClaimStep, DropFiles, FreeFiles, ReportFiles, TakeFiles
@@ -65,7 +65,7 @@ class StepSender:
         holders = {claim.holder for path in saved for claim in colleagues.on(path)}
         for holder in self._owner.away(holders):
             paths = [path for path in saved if any(claim.holder == holder for claim in colleagues.on(path))]
-            self._around.tell(step.place.repository, alerts.describe_absent(holder, paths))
+            self._around.tell(step.place.repository, alert_texts.describe_absent(holder, paths))
 
     def _is_announced(self, path: ClaimPath) -> bool:
         return any(change.place.where is Where.ANNOUNCED for change in self._state.live[path])

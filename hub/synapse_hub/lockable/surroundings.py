@@ -5,7 +5,7 @@ from typing import Protocol
 
 from synapse_git.protocol.alerts import Alert
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.lockable.alerts import FileAtRisk
+from synapse_hub.lockable.files_at_risk import FileAtRisk
 
 
 class Surroundings(Protocol):

@@ -19,7 +19,7 @@ from synapse_hub.lockable.changes import UnmergedChange
 from synapse_hub.lockable.clone_places import ClonePlace, Where
 from synapse_hub.lockable.clone_view import CloneView
 from synapse_hub.lockable.comparing import FileComparer, MergeQuestion
-from synapse_hub.lockable.edits import UncommittedFile
+from synapse_hub.lockable.file_edits import UncommittedFile
 from synapse_hub.lockable.saves import Save
 from synapse_hub.lockable.unmerged_commits import BasedCommit
 

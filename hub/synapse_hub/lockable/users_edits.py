@@ -6,7 +6,7 @@ Such a file needs one if a colleague on another machine holds it, or if the user
 from collections.abc import Iterable
 
 from synapse_hub.core.claim import Claim
-from synapse_hub.lockable.alerts import FileAtRisk
+from synapse_hub.lockable.files_at_risk import FileAtRisk
 from synapse_hub.lockable.known_claims import is_colleagues
 from synapse_hub.lockable.project_state import ProjectState
 from synapse_hub.lockable.surroundings import Surroundings

@@ -11,10 +11,10 @@ from synapse_hub.core import notices
 from synapse_hub.core.events import MessageSent
 from synapse_hub.core.notices import EndCause
 from synapse_hub.lockable import alerts, claimed_versions, end_pruning, ends, silencing
-from synapse_hub.lockable.alerts import FileAtRisk, OwnersVersions
 from synapse_hub.lockable.changes import versions_of
 from synapse_hub.lockable.claim_ends import ClaimEnd
 from synapse_hub.lockable.clone_places import Where
+from synapse_hub.lockable.files_at_risk import FileAtRisk, OwnersVersions
 from synapse_hub.lockable.known_claims import ProjectClaims
 from synapse_hub.lockable.ledger import Ledger
 from synapse_hub.lockable.present_work import PresentWork

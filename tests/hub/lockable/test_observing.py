@@ -33,7 +33,7 @@ def interrupted_pass(box, monkeypatch):
         def run_script_first(edits, saved):
             monkeypatch.setattr(Edits, "ask_git", ask_git)
             box.done("sh", "-ec", script)
-            ask_git(edits, saved)
+            return ask_git(edits, saved)
 
         monkeypatch.setattr(Edits, "ask_git", run_script_first)
         ledger = CloneLedger(os.path.realpath(box.cwd / ".git"), joined_at=0.0)

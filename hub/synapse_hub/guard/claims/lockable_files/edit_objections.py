@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from synapse_git.base import path_lists, repo_paths, texts
 from synapse_hub.guard.denial import Explanation
-from synapse_hub.lockable import alerts
+from synapse_hub.lockable import alert_texts
 from synapse_hub.lockable.foresight import Foreseen
 
 
@@ -24,7 +24,7 @@ def rivals(root: str, foreseen: Sequence[Foreseen]) -> Iterator[Objection]:
     paths_by_place: dict[str, list[str]] = {}
     for edit in foreseen:
         if edit.rival:
-            paths_by_place.setdefault(alerts.describe(edit.rival), []).append(edit.change.git_path)
+            paths_by_place.setdefault(alert_texts.describe(edit.rival), []).append(edit.change.git_path)
     for place, paths in paths_by_place.items():
         reason = f"the lockable {path_lists.few(paths)} has unmerged work {place}, which {repo_paths.show(root)} lacks"
         advice = "Change it where that work is, or after the work is merged. Otherwise tell the user."
@@ -54,5 +54,5 @@ def absent_holders(foreseen: Sequence[Foreseen]) -> Iterator[Objection]:
             paths_by_holder.setdefault(edit.absent_holder, []).append(edit.change.git_path)
     for holder, paths in paths_by_holder.items():
         advice = "Tell the user. Repeat the call to go on from the version that you have."
-        explanation = Explanation(alerts.describe_absent(holder, paths), (advice,))
+        explanation = Explanation(alert_texts.describe_absent(holder, paths), (advice,))
         yield Objection([f"absent {holder} {path}" for path in paths], explanation)

@@ -24,6 +24,7 @@ from synapse_hub.guard.line_authors.work_owners import WorkOwners
 from synapse_hub.guard.sessions.authors import Author
 from synapse_hub.guard.sessions.registry import Sessions
 from synapse_hub.guard.transport.hook_call import HookCall
+from synapse_hub.lockable.claim_paths import ClaimPath
 from synapse_hub.lockable.foresight import Foreseen
 from synapse_hub.lockable.reconciler import Reconciler
 
@@ -43,10 +44,10 @@ class LockableHooks:
         Raises: Denied, if the checkout lacks an unmerged change or a newer version, and the agent does not know that.
         """
         git_paths = [path.removeprefix(f"{here.prefix}/") for path in Spelling(here).all(paths)]
-        lockable = lockable_files.not_ignored(here, self._reconciler.lockable(here, git_paths))
+        lockable = lockable_files.not_ignored(here, self._reconciler.edits.lockable(here, git_paths))
         if not lockable:
             return []
-        foreseen, is_complete = self._reconciler.foresee(here, lockable)
+        foreseen, is_complete = self._reconciler.edits.foresee(here, lockable)
         outdated = [edit for edit in foreseen if edit.newer is not None]
         self._refuse_once(agent, edit_objections.rivals(here.root, foreseen))
         self._refuse_once(agent, edit_objections.newer_versions(here.root, self._not_begun(agent, here, outdated)))
@@ -56,16 +57,16 @@ class LockableHooks:
         return lockable
 
     def takeable(self, here: Checkout, paths: Collection[str]) -> set[str]:
-        """See `Reconciler.takeable`."""
-        return self._reconciler.takeable(here, paths)
+        """Return the ``paths`` that an edit would take over from a colleague. They are spelled as in claims."""
+        return set(self._reconciler.edits.takeable(here, [ClaimPath(path) for path in paths]))
 
     def before_edit(self, here: Checkout, lockable: Collection[str]) -> None:
         """Claim the files that `check_edit` has returned."""
-        self._reconciler.announce(here, lockable)
+        self._reconciler.edits.announce(here, lockable)
 
     def after_edit(self, here: Checkout, paths: Collection[str], *, was_made: bool) -> None:
         """Note that an edit was made, was declined, or has failed. ``paths`` are spelled as in claims."""
-        self._reconciler.edited(here, paths, was_made=was_made)
+        self._reconciler.edits.ended(here, [ClaimPath(path) for path in paths], was_made=was_made)
 
     def saved(self, here: Checkout, changes: Sequence[RecordedChange]) -> None:
         """Pass on the ``changes`` that the hub's file watcher has seen."""

@@ -10,7 +10,7 @@ from synapse_hub.guard.claims.checking.presence import Presence
 from synapse_hub.guard.claims.lockable_files.alerts import Alerts
 from synapse_hub.guard.claims.lockable_files.users_files import UsersFiles
 from synapse_hub.guard.line_authors.checkouts import Checkouts
-from synapse_hub.lockable.alerts import FileAtRisk
+from synapse_hub.lockable.files_at_risk import FileAtRisk
 
 
 @dataclass(eq=False)

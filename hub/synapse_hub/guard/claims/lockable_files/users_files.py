@@ -14,8 +14,8 @@ from synapse_git.protocol.alerts import Alert, AlertCause
 from synapse_git.repo import operations, refs
 from synapse_hub.guard.claims.lockable_files.alerts import repository_of
 from synapse_hub.guard.line_authors.checkouts import Checkouts
-from synapse_hub.lockable.alerts import FileAtRisk
 from synapse_hub.lockable.claim_paths import claim_path
+from synapse_hub.lockable.files_at_risk import FileAtRisk
 from synapse_hub.watch.histories import Histories
 from synapse_hub.watch.watched_checkout import WatchedCheckout
 

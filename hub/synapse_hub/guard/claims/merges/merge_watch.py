@@ -41,7 +41,7 @@ from synapse_hub.guard.claims.merges.watched_claims import (
 from synapse_hub.guard.claims.merges.work_file import WorkFile
 from synapse_hub.guard.claims.merges.work_scanner import WorkScanner, ends_at_merge
 from synapse_hub.guard.line_authors.checkouts import Checkouts
-from synapse_hub.lockable.reconciler import Reconciler
+from synapse_hub.lockable.merge_queries import LockableMerges
 from synapse_hub.service.known_merges import KnownMerges
 from synapse_hub.service.services import Services
 from synapse_hub.threads import in_own_thread, in_thread
@@ -69,7 +69,7 @@ class MergeWatch(KnownMerges):
         loop: EventLoop,
         checkouts: Checkouts,
         ends: ClaimEnds,
-        lockable: Reconciler,
+        lockable: LockableMerges,
         state_dir: str,
     ) -> None:
         self._services = services
@@ -177,8 +177,8 @@ class MergeWatch(KnownMerges):
     async def catch_up(self, namespace: str, *, is_new: bool = False) -> None:
         if is_new or namespace in self._namespaces_awaiting_merge:
             await in_own_thread(self._poll_briefly, namespace)
-        if self._lockable.awaits_merge(namespace):
-            await in_own_thread(self._lockable.catch_up, namespace)
+        if self._lockable.observes_a_team(namespace):
+            await in_own_thread(self._lockable.wait_for_proofs, namespace)
 
     @override
     def is_proved(self, claim: Claim) -> bool:
@@ -227,7 +227,7 @@ class MergeWatch(KnownMerges):
 
     def before_check(self, directory: str) -> None:
         """Poll the project of ``directory`` now, if a claim there ends with a merge."""
-        if not self._namespaces_awaiting_merge and not self._lockable.awaits_merge():
+        if not self._namespaces_awaiting_merge and not self._lockable.observes_a_team():
             return
         with suppress(SynapseError, OSError):
             root = checkout.root_around(directory)
@@ -237,14 +237,14 @@ class MergeWatch(KnownMerges):
             namespace = self._checkouts.at(root).namespace()
             if namespace in self._namespaces_awaiting_merge:
                 self._poll_briefly(namespace)
-            self._lockable.catch_up(namespace)
+            self._lockable.wait_for_proofs(namespace)
 
     def before_push(self, here: Checkout, pusher: str, updates: Sequence[_PushLine]) -> bool:
         """Report what the holder is pushing, and wait up to `_REPORT_S` for the owner to accept the report.
 
         Return true if the owner has accepted it by then, or no report was due. ``pusher`` is '' for the user.
         """
-        has_reported_lockable = not updates or self._lockable.before_push(here)
+        has_reported_lockable = not updates or self._lockable.wait_for_reports(here)
         claims = [claim for claim in self._own_claims() if claim.report and _applies_to_whole_project(claim, here)]
         claims = [claim for claim in claims if not claim.is_lockable]
         if pusher:

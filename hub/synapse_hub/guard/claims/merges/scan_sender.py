@@ -10,7 +10,7 @@ from synapse_git.claimed_work.report import WorkReport
 from synapse_hub.core.claim import Claim
 from synapse_hub.event_loop import EventLoop
 from synapse_hub.guard.claims.merges.watched_claims import WatchedClaim
-from synapse_hub.lockable.reconciler import Reconciler
+from synapse_hub.lockable.merge_queries import LockableMerges
 from synapse_hub.service.services import Services
 from synapse_hub.service.team import claim_work
 
@@ -19,7 +19,7 @@ from synapse_hub.service.team import claim_work
 class ScanSender:
     _services: Services
     _loop: EventLoop
-    _lockable: Reconciler
+    _lockable: LockableMerges
 
     def send(self, claim: Claim, watched: WatchedClaim) -> None:
         """Send the last scan's result, if the claim does not show it yet. The next poll repeats a failed request."""
