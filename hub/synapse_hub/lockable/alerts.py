@@ -8,10 +8,9 @@ cause. This module does no I/O.
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from synapse_git.protocol.alerts import Alert
-from synapse_hub.core.claim import Claim
-from synapse_hub.lockable import alert_texts, lost_claims, rivals
-from synapse_hub.lockable.changes import ChangesByPath, UnmergedChange, by_path
-from synapse_hub.lockable.claim_paths import ClaimPath, ClaimsByPath
+from synapse_hub.lockable import alert_texts, held_files, lost_claims, rivals
+from synapse_hub.lockable.changes import ChangesByPath, by_path, foremost
+from synapse_hub.lockable.claim_paths import ClaimPath
 from synapse_hub.lockable.clone_places import Where
 from synapse_hub.lockable.files_at_risk import FileAtRisk, OwnersVersions
 from synapse_hub.lockable.known_claims import ProjectClaims
@@ -30,67 +29,56 @@ def find(
     Args:
         live: the changes that call for a lockable claim.
         users_files: the user's uncommitted files, lockable or not.
-        all_changed_files: the files of all changes, also of those that call for no claim.
+        all_changed_files: the files of all changes, also of those that call for no claim. Only a lost claim puts
+            those at risk.
+        unfetched: the merges that the team knows of, and that this machine has not fetched.
         over_limit: the files that are unclaimed because this machine has too many claims.
     """
-    # An edit that an agent has only announced puts nothing at risk yet.
-    changes = [change for of_file in live.values() for change in of_file if change.place.where is not Where.ANNOUNCED]
-    by_file = by_path(changes)
-    lost_files = lost_claims.find([*users_files, *all_changed_files], known)
-    found = [
-        *_held(by_file, users_files, known),
-        *(alert_texts.lost(file, notice) for file, notice in lost_files),
-        *_unprotected(by_file, over_limit),
-        *(alert_texts.outdated(change) for change in changes if change.is_outdated or unfetched.outdates(change)),
-        *_rivals(by_file),
+    made = _without_announced(live)
+    return [
+        *_one_per_file(held_files.alerts(made, users_files, known)),
+        *_one_per_file(_lost([*users_files, *all_changed_files], known)),
+        *_unprotected(made, over_limit),
+        *_outdated(made, unfetched),
+        *_with_rivals(made),
     ]
-    first_by_subject: dict[object, Alert] = {}
-    for alert in found:
-        first_by_subject.setdefault(alert.subject, alert)
-    return list(first_by_subject.values())
 
 
-def _foremost(of_file: Sequence[UnmergedChange]) -> UnmergedChange:
-    """Return the change that stands for its file. `by_path` puts the place that the user works in first."""
-    return of_file[0]
+def _without_announced(live: ChangesByPath) -> ChangesByPath:
+    """An edit that an agent has only announced puts nothing at risk yet."""
+    all_changes = [*changes for changes in live.values()]
+    return by_path(change for change in all_changes if change.place.where is not Where.ANNOUNCED)
 
 
-def _held(by_file: ChangesByPath, users_files: Iterable[FileAtRisk], known: ProjectClaims) -> Iterator[Alert]:
-    """Yield an alert for each changed file that a colleague holds."""
-    colleagues = ClaimsByPath(known.of_colleagues)
-    merged_by_task = {claim.key: set(known.proved_of(claim)) for claim in known.claims}
-    lockable_files = [FileAtRisk.of(_foremost(of_file)) for of_file in by_file.values()]
-    for file in [*lockable_files, *users_files]:
-        of_file = by_file.get(file.path, [])
-        for claim in colleagues.on(file.path):
-            # A claim whose change is merged is about to end.
-            if file.path in merged_by_task[claim.key] or _holder_builds_on(of_file, claim, file.path):
-                continue
-            if of_file:
-                yield alert_texts.held_change(_foremost(of_file), claim.holder)
-            else:
-                yield alert_texts.held_file(file, claim.holder)
+def _one_per_file(alerts: Iterable[Alert]) -> list[Alert]:
+    """Keep the first of the alerts that have the same cause, and are about the same file of the same clone."""
+    first: dict[object, Alert] = {}
+    for alert in alerts:
+        first.setdefault(alert.subject, alert)
+    return list(first.values())
 
 
-def _holder_builds_on(changes: Iterable[UnmergedChange], claim: Claim, path: ClaimPath) -> bool:
-    """Return true if the holder's version of a file builds on all of our ``changes``, so that none can be lost."""
-    our_versions = {*change.versions for change in changes}
-    reported = claim.line_of(path)
-    if reported is None or not our_versions:
-        return False
-    return our_versions.issubset(reported.builds_on)
+def _lost(changed_files: Sequence[FileAtRisk], known: ProjectClaims) -> list[Alert]:
+    return [alert_texts.lost(file, notice) for file, notice in lost_claims.find(changed_files, known)]
 
 
-def _unprotected(by_file: ChangesByPath, over_limit: Collection[ClaimPath]) -> Iterator[Alert]:
-    files = [FileAtRisk.of(_foremost(of_file)) for path, of_file in by_file.items() if path in over_limit]
+def _unprotected(made: ChangesByPath, over_limit: Collection[ClaimPath]) -> Iterator[Alert]:
+    files = [FileAtRisk.of(foremost(changes)) for path, changes in made.items() if path in over_limit]
     for root in {file.root for file in files}:
         yield from alert_texts.over_limit(root, [file for file in files if file.root == root])
 
 
-def _rivals(by_file: ChangesByPath) -> Iterator[Alert]:
-    """Yield an alert for each change that has a rival. A file's newest comes first, so that its alert is kept."""
-    with_several_changes = [of_file for of_file in by_file.values() if len(of_file) > 1]
-    for of_file in with_several_changes:
-        for change in sorted(rivals.in_progress(of_file), key=lambda change: change.made_at, reverse=True):
-            if other := rivals.of(change, of_file):
-                yield alert_texts.rival(change, other)
+def _outdated(made: ChangesByPath, unfetched: OwnersVersions) -> Iterator[Alert]:
+    for changes in made.values():
+        outdated = [change for change in changes if change.is_outdated or unfetched.outdates(change)]
+        yield from _one_per_file(alert_texts.outdated(change) for change in outdated)
+
+
+def _with_rivals(made: ChangesByPath) -> Iterator[Alert]:
+    """Alert the user to each file's newest change that has a rival, since that is the one to give up."""
+    for changes in made.values():
+        if len(changes) < 2:
+            continue
+        newest_first = sorted(rivals.in_progress(changes), key=lambda change: change.made_at, reverse=True)
+        with_rival = [(change, other) for change in newest_first if (other := rivals.of(change, changes))]
+        yield from _one_per_file(alert_texts.rival(change, other) for change, other in with_rival)

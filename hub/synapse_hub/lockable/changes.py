@@ -4,7 +4,7 @@ A "version" is the id of one hunk of a text file, or of a binary file's whole co
 story.txt: Ben has pushed the hunk B on a branch, and Ana has added the hunk C on top of that branch.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 import msgspec
 from msgspec.structs import replace
@@ -66,6 +66,11 @@ def by_path(changes: Iterable[UnmergedChange]) -> ChangesByPath:
     for change in sorted(changes, key=lambda change: order[change.place.where]):
         grouped.setdefault(change.path, []).append(change)
     return grouped
+
+
+def foremost(of_file: Sequence[UnmergedChange]) -> UnmergedChange:
+    """Return the change that the user most likely works on, from one of the lists of `by_path`."""
+    return of_file[0]
 
 
 def versions_of(changes: Iterable[UnmergedChange]) -> VersionsByPath:

@@ -1,23 +1,22 @@
-"""Ask Git what some saves have changed. Call `additions`, and then `read` for those that are of interest.
+"""Read from Git what some saves have made. Call `additions`, and then `read` for those that are of interest.
 
-A "save" is a file as it was saved, stashed or committed in this clone. A "version" is the id of one of its hunks, or of
-a whole binary file. Each function first loads what it needs in batches, so that few Git processes are started.
-
-Paths are Git's. Functions may raise `CheckoutError`.
+Ana's branch has the hunk A in story.txt. She saves the file with two more hunks: B, which she has written, and C, which
+she has copied from Ben's unmerged branch. The save "adds" B and C, but only B is her "own". The id of a hunk is called
+a "version". Functions may raise `CheckoutError`.
 """
 
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
-from synapse_git.claimed_work.file_changes import Change
-from synapse_hub.lockable.comparing import FileComparer, MergeQuestion
+from synapse_hub.lockable.comparing import FileComparer
 from synapse_hub.lockable.making import SavedStates
+from synapse_hub.lockable.save_reader import SaveReader
 from synapse_hub.lockable.saves import CopyFinder, Save
 from synapse_hub.lockable.version_ids import VersionId
 
 
 class Addition(NamedTuple):
-    """The ``versions`` that a ``save`` has, and that the commits below it lack."""
+    """The ``versions`` that a ``save`` adds to its branch."""
 
     save: Save
     versions: set[VersionId]
@@ -29,6 +28,7 @@ class SaveFacts(NamedTuple):
     Attributes:
         own: the versions that it has added, without those that it has copied from an unmerged commit.
         merged: the part of ``own`` that the base branch has received.
+        states: the saved file, and what it was before.
     """
 
     save: Save
@@ -38,36 +38,20 @@ class SaveFacts(NamedTuple):
 
 
 def additions(compare: FileComparer, saves: Sequence[Save]) -> list[Addition]:
-    compare.load_added((save.start, save.file, save.follows) for save in saves)
-    return [Addition(save, compare.added(save.start, save.file, save.follows)) for save in saves]
+    reader = SaveReader(compare)
+    reader.prefetch_added_versions(saves)
+    return [Addition(save, reader.added_versions(save)) for save in saves]
 
 
 def read(compare: FileComparer, created_here: Collection[str], added: Sequence[Addition]) -> list[SaveFacts]:
     """Return the facts about each addition. ``created_here`` has the commits that were created in this clone."""
+    reader, copies = SaveReader(compare), CopyFinder(compare, created_here)
     saves = [addition.save for addition in added]
-    copies = CopyFinder(compare, created_here)
-    compare.load_received(_merge_question(save) for save in saves)
-    compare.load(*_earlier_diffs(compare, save) for save in saves)
+    reader.prefetch_merges_and_states(saves)
     copies.preload(saves)
 
     found = []
     for save, versions in added:
         own = versions - copies.copied(save, versions)
-        unmerged = compare.unmerged(own, save.file.oid, _merge_question(save))
-        found.append(SaveFacts(save, own, merged=own - unmerged, states=_states(compare, save)))
+        found.append(SaveFacts(save, own=own, merged=reader.merged_among(own, save), states=reader.states(save)))
     return found
-
-
-def _merge_question(save: Save) -> MergeQuestion:
-    return MergeQuestion.since_fork(save.start, save.file.path)
-
-
-def _states(compare: FileComparer, save: Save) -> SavedStates:
-    from_merge_base = compare.net(save.start, save.file)
-    earlier = [compare.state(diff) for diff in _earlier_diffs(compare, save)]
-    return SavedStates(at_merge_base=from_merge_base.before.oid, earlier=earlier, saved=compare.state(from_merge_base))
-
-
-def _earlier_diffs(compare: FileComparer, save: Save) -> list[Change]:
-    """Return the file's diff from the merge base at each unmerged commit that the save was made on."""
-    return compare.history(save.start, save.follows, save.file.path)
