@@ -1,4 +1,4 @@
-"""The waits of one hook share a limit, and nothing else uses it up."""
+"""The waits of one hook share a limit, and end before its deadline."""
 
 import threading
 import time
@@ -27,3 +27,10 @@ def test_a_hook_that_was_slow_for_another_reason_may_still_wait():
     with hook_patience.within(SHORT_DEADLINE_S):
         time.sleep(0.1)
         assert next_timeout() == pytest.approx(0.05)
+
+
+def test_no_wait_outlasts_the_deadline(monkeypatch):
+    monkeypatch.setattr(hook_patience, "_MARGIN_S", SHORT_DEADLINE_S - 0.05)
+    with hook_patience.within(SHORT_DEADLINE_S):
+        time.sleep(0.1)
+        assert next_timeout() == 0

@@ -8,5 +8,5 @@ as it has one. The others are warned, and any of them gets the file when the hol
     plan, alerts  changes, known claims   ->  take, free, report, alert; pure functions
     project       applies the plan for all clones of one project, in the thread of a `worker`
 
-Events only wake the worker, so a missed event costs only time. The rest of the hub talks to `reconciler`.
+Events only wake the worker, so a missed event costs only time. The rest of the hub starts at `reconciler`.
 """

@@ -44,7 +44,7 @@ class Foreseen(NamedTuple):
 
 
 class Foresight(NamedTuple):
-    """What an edit of some files would do. It is not complete if the pass over the clone was late, or has failed."""
+    """What an edit of some files would do. It is not complete if the pass was late, or could not read everything."""
 
     files: list[Foreseen]
     is_complete: bool
@@ -72,7 +72,7 @@ def foresee(projects: ReconciledProjects, here: Checkout, lockable: Collection[s
         rival = rivals.of(change, state.live.get(change.path, []))
         newer = _newer_blob(here, change, unfetched)
         foreseen.append(Foreseen(change, rival.place if rival else None, newer, absent_holder))
-    has_failed = os.path.realpath(here.outer.common_dir) in state.clones.problems
+    has_failed = project.worker.has_failed or state.clones.has_gaps
     return Foresight(foreseen, is_complete=is_up_to_date and not has_failed)
 
 

@@ -4,7 +4,7 @@ The "owner" is the hub that grants the project's claims. A "version" is the id o
 fields of the `Ledger` fill in this order:
 
 1. Ana commits the version B of logo.psd, and then C. Both are in her entry in ``clones``.
-2. Her machine claims the file. The claim is in ``claims``, and B and C are in ``protected``.
+2. Her machine claims the file. The claim is in ``claims``, and her present version C is in ``protected``.
 3. It tells the owner that C is to be merged. C, and B on which it builds, are in ``reported``.
 4. Main receives C. The file is in ``merged``, and B is in ``replaced``.
 5. The claim ends, and moves to ``ends``.

@@ -7,7 +7,7 @@ Say main has the picture A. Ana commits B on a branch, and then saves C. Both B 
 since B is in the history of her HEAD. C also "replaces" B, since the file no longer has it. Once C is merged, B is
 obsolete too, although main has never had it.
 
-This module does no I/O. `learning` reads the facts from Git. Paths are Git's.
+This module does no I/O. `learning` fills the table. Paths are Git's.
 """
 
 import time

@@ -40,7 +40,12 @@ class Worker:
         self._woken = self._protected = self._finished = 0
         # By the monotonic clock.
         self._thorough_at = self._retry_at = 0.0
-        self._last_error = ""
+        self._last_error: str | None = None
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether the last pass has raised an error."""
+        return self._last_error is not None
 
     def note_saved(self, git_dir: str, paths: Collection[str], by_agents: Collection[str] = ()) -> None:
         with self._changed:
@@ -137,5 +142,5 @@ class Worker:
             for git_dir, paths in hints.saved.items():
                 self.note_saved(git_dir, paths, hints.by_agents.get(git_dir, ()))
             return False
-        self._last_error = ""
+        self._last_error = None
         return is_done

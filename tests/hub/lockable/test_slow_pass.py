@@ -63,10 +63,11 @@ def test_the_agent_is_told_which_check_was_skipped_and_the_other_checks_finish(b
     assert SKIPPED not in agent.append("boat.png").told
 
 
-def test_the_agent_is_told_if_git_fails_in_the_pass(box, agent):
+@pytest.mark.parametrize("option", ["--walk-reflogs", "--ita-invisible-in-index"], ids=["refs", "checkout"])
+def test_the_agent_is_told_if_git_fails_in_the_pass(box, agent, option):
     wrapper = box.home / "bin/git"
-    wrapper.write_text(f'#!/bin/sh\ncase "$*" in *--walk-reflogs*) exit 128; esac\nexec {shutil.which("git")} "$@"\n')
-    box.done("git", "branch", "other")
+    wrapper.write_text(f'#!/bin/sh\ncase "$*" in *{option}*) exit 128; esac\nexec {shutil.which("git")} "$@"\n')
+    box.done("sh", "-ec", "git branch other; git update-index --force-write-index")
     edit = agent.append("boat.png")
     assert edit.ok
     assert SKIPPED in edit.told

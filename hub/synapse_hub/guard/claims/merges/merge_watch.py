@@ -25,6 +25,7 @@ from synapse_git.base.errors import SynapseError
 from synapse_git.claimed_work.tracking import Branches
 from synapse_git.repo import checkout, operations
 from synapse_git.repo.checkout import Checkout
+from synapse_hub import hook_patience
 from synapse_hub.core.claim import Claim, TaskKey
 from synapse_hub.event_loop import EventLoop
 from synapse_hub.guard.claims.lifetime.claim_ends import ClaimEnds
@@ -157,7 +158,8 @@ class MergeWatch(KnownMerges):
 
     def _poll_briefly(self, namespace: str) -> None:
         """Poll one namespace now, so that a check is not refused by a claim whose merge has just been fetched."""
-        futures.wait([in_thread(self.poll, namespace)], _CATCH_UP_S)
+        polling = in_thread(self.poll, namespace)
+        hook_patience.wait(lambda timeout_s: bool(futures.wait([polling], timeout_s).done))
 
     def _own_claims(self) -> list[Claim]:
         """List this machine's claims on files."""
