@@ -26,15 +26,15 @@ class ChangeCandidate(NamedTuple):
     """A ``file`` as a checkout, a branch or a stash has it.
 
     Attributes:
-        start: the branch's tip, or the commit that an uncommitted file rests on. It knows its base and merge base.
-        follows: for an uncommitted file, HEAD and what is being merged. Their versions are not the candidate's.
+        head: the branch's tip, or the commit that an uncommitted file rests on. It knows its base and merge base.
+        parents: for an uncommitted file, HEAD and what is being merged. Their versions are not the candidate's.
     """
 
-    start: BasedCommit
+    head: BasedCommit
     file: FileVersion
     place: ClonePlace
     is_lockable: bool
-    follows: tuple[str, ...] = ()
+    parents: tuple[str, ...] = ()
 
 
 class _Questions(NamedTuple):
@@ -58,25 +58,25 @@ def read(here: Checkout, compare: FileComparer, candidates: Sequence[ChangeCandi
     """Return the facts about each candidate in the clone of ``here``."""
     questions = [_questions(compare, candidate) for candidate in candidates]
     # Two batches fill the caches of `compare`, so that few candidates need a Git process of their own.
-    compare.load(*asked.diffs for asked in questions)
-    compare.load_received(asked.received for asked in questions)
+    compare.prefetch_versions(*asked.diffs for asked in questions)
+    compare.prefetch_unmerged(asked.received for asked in questions)
     return [_facts(here, compare, candidate, asked) for candidate, asked in zip(candidates, questions, strict=True)]
 
 
 def _questions(compare: FileComparer, candidate: ChangeCandidate) -> _Questions:
-    start, path = candidate.start, candidate.file.path
-    file_on_base = compare.file_in(start.base.commit, path)
+    head, path = candidate.head, candidate.file.path
+    file_on_base = compare.file_in(head.base.commit, path)
     return _Questions(
-        diff_to_file=compare.net(start, candidate.file),
-        diffs_to_earlier_commits=compare.history(start, tips=(start.commit,), path=path),
-        diff_to_base=compare.net(start, file_on_base),
-        received=MergeQuestion.since_fork(start, path),
+        diff_to_file=compare.diff_from_merge_base(head, candidate.file),
+        diffs_to_earlier_commits=compare.earlier_diffs(head, tips=(head.commit,), path=path),
+        diff_to_base=compare.diff_from_merge_base(head, file_on_base),
+        received=MergeQuestion.since_merge_base(head, path),
     )
 
 
 def _facts(here: Checkout, compare: FileComparer, candidate: ChangeCandidate, asked: _Questions) -> FileFacts:
     file = candidate.file
-    new_versions = compare.added(candidate.start, file, candidate.follows)
+    new_versions = compare.added_versions(candidate.head, file, candidate.parents)
     return FileFacts(
         path=claim_path(here, file.path),
         file=ReportedFile(repo_paths.to_wire(file.path), file.mode, file.oid, compare.digest(asked.diff_to_file)),
@@ -85,8 +85,8 @@ def _facts(here: Checkout, compare: FileComparer, candidate: ChangeCandidate, as
         unmerged_versions=compare.unmerged(new_versions, file.oid, asked.received),
         history=FileHistory(
             at_merge_base=asked.diff_to_file.before.oid,
-            now=compare.state(asked.diff_to_file),
-            earlier=[compare.state(diff) for diff in asked.diffs_to_earlier_commits],
-            on_base=compare.state(asked.diff_to_base),
+            now=compare.state_after(asked.diff_to_file),
+            earlier=[compare.state_after(diff) for diff in asked.diffs_to_earlier_commits],
+            on_base=compare.state_after(asked.diff_to_base),
         ),
     )

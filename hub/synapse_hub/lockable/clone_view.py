@@ -39,7 +39,7 @@ class CloneView(NamedTuple):
     def drop_merged(self) -> None:
         """Remove the versions that their base branch has received from `made`, and add their files to `merged`."""
         entries = [(path, version, made) for path in self.made.by_path for version, made in self.made.of(path).items()]
-        self.compare.load_received(_merge_question(path, made) for path, _, made in entries)
+        self.compare.prefetch_unmerged(_merge_question(path, made) for path, _, made in entries)
         for path, version, made in entries:
             if not self.compare.unmerged([version], made.blob, _merge_question(path, made)):
                 self.note_merged(path, made)

@@ -1,6 +1,6 @@
-"""Compare a clone's files with their merge bases. Start at `FileComparer.net`.
+"""Compare a clone's files with their merge bases. Start at `FileComparer.diff_from_merge_base`.
 
-A file's "net change" leads from the merge base to the file. It consists of "versions": one for each hunk of a text
+A file's diff from its merge base consists of "versions": one for each hunk of a text
 file, and otherwise the blob. So a version stays the same when its commits are rebased or squashed.
 
 Paths are Git's. Methods may raise `CheckoutError`.
@@ -29,12 +29,12 @@ class MergeQuestion(NamedTuple):
     since: Since
 
     @classmethod
-    def since_fork(cls, start: BasedCommit, path: str) -> MergeQuestion:
-        return cls(start.bases, Since(start.fork, path))
+    def since_merge_base(cls, head: BasedCommit, path: str) -> MergeQuestion:
+        return cls(head.bases, Since(head.fork, path))
 
 
 class FileComparer:
-    """Reads one clone. A ``start`` names the base branch to compare with, and has the merge base ``fork``."""
+    """Reads one clone. A ``head`` names the base branch to compare with, and has the merge base ``fork``."""
 
     def __init__(self, bases: BaseBranches, objects: GitObjects, cache: VersionCache) -> None:
         self._bases = bases
@@ -51,36 +51,36 @@ class FileComparer:
     def between(self, old_commit: str, new_commit: str, path: str) -> Change:
         return change(self.file_in(old_commit, path), self.file_in(new_commit, path))
 
-    def net(self, start: BasedCommit, file: FileVersion) -> Change:
+    def diff_from_merge_base(self, head: BasedCommit, file: FileVersion) -> Change:
         """Return the change from the merge base to ``file``."""
-        return change(self.file_in(start.fork, file.path), file)
+        return change(self.file_in(head.fork, file.path), file)
 
-    def net_in(self, start: BasedCommit, commit: str, path: str) -> Change:
+    def diff_of_commit(self, head: BasedCommit, commit: str, path: str) -> Change:
         """Return what another ``commit`` has changed in a file since its own merge base with the same base."""
         file = self.file_in(commit, path)
-        fork = start.commits.fork(commit)
+        fork = head.commits.fork(commit)
         if not fork:
             # A commit that shares no history with the base counts as changing nothing.
             return change(file, file)
         return change(self.file_in(fork, path), file)
 
-    def history(self, start: BasedCommit, tips: tuple[str, ...], path: str) -> list[Change]:
-        """Return the net change of a file at each unmerged commit up to ``tips`` that has changed it."""
-        commits = start.commits.history_by_path(tips).get(path, ())
-        return [self.net_in(start, commit.id, path) for commit in commits]
+    def earlier_diffs(self, head: BasedCommit, tips: tuple[str, ...], path: str) -> list[Change]:
+        """Return a file's diff from the merge base at each unmerged commit up to ``tips`` that has changed it."""
+        commits = head.commits.history_by_path(tips).get(path, ())
+        return [self.diff_of_commit(head, commit.id, path) for commit in commits]
 
     # ---- their versions ----
 
     def versions(self, changed: Change) -> frozenset[str]:
         return self._cache.of(changed)
 
-    def state(self, changed: Change) -> FileState:
+    def state_after(self, changed: Change) -> FileState:
         return FileState(changed.after.oid, self.versions(changed))
 
     def digest(self, changed: Change) -> str:
         return self._cache.digest(changed)
 
-    def load(self, changes: Iterable[Change]) -> None:
+    def prefetch_versions(self, changes: Iterable[Change]) -> None:
         """Prepare many calls of `versions` and `digest` at once."""
         self._cache.load(changes)
 
@@ -93,20 +93,20 @@ class FileComparer:
         finally:
             self._cache.saved = {}
 
-    def added(self, start: BasedCommit, file: FileVersion, follows: Iterable[str]) -> set[str]:
-        """Return the versions that ``file`` has, and that the commits which it ``follows`` lack."""
-        added = set(self.versions(self.net(start, file)))
-        for earlier in [self.net_in(start, commit, file.path) for commit in follows]:
+    def added_versions(self, head: BasedCommit, file: FileVersion, parents: Iterable[str]) -> set[str]:
+        """Return the versions that ``file`` has, and that the commits ``parents`` lack."""
+        added = set(self.versions(self.diff_from_merge_base(head, file)))
+        for earlier in [self.diff_of_commit(head, commit, file.path) for commit in parents]:
             added -= self.versions(earlier)
         return added
 
-    def load_added(self, questions: Iterable[tuple[BasedCommit, FileVersion, Iterable[str]]]) -> None:
-        """Prepare many calls of `added` at once. Each question has the arguments of one call."""
+    def prefetch_added_versions(self, questions: Iterable[tuple[BasedCommit, FileVersion, Iterable[str]]]) -> None:
+        """Prepare many calls of `added_versions` at once. Each question has the arguments of one call."""
         changes = []
-        for start, file, follows in questions:
-            changes.append(self.net(start, file))
-            changes += [self.net_in(start, commit, file.path) for commit in follows]
-        self.load(changes)
+        for head, file, parents in questions:
+            changes.append(self.diff_from_merge_base(head, file))
+            changes += [self.diff_of_commit(head, commit, file.path) for commit in parents]
+        self.prefetch_versions(changes)
 
     def unmerged(self, versions: Collection[str], blob: str, question: MergeQuestion) -> set[str]:
         """Return those ``versions`` of the file ``blob`` that none of the question's bases has received."""
@@ -117,7 +117,7 @@ class FileComparer:
             left = self._cache.unmerged(left, blob, self._bases.named(name).commit, question.since)
         return left
 
-    def load_received(self, questions: Iterable[MergeQuestion]) -> None:
+    def prefetch_unmerged(self, questions: Iterable[MergeQuestion]) -> None:
         """Prepare many calls of `unmerged` at once."""
         by_base_commit = defaultdict[str, set[Since]](set)
         for question in questions:

@@ -55,7 +55,7 @@ class CreatedCommits:
         _prefetch(view, commits)
         saves = view.observed.since_joining(*self._unsearched_saves(view, commit) for commit in commits)
         learning.learn(view, saves)
-        self._searched.update(_SearchedFile.of(save.start, save.file.path) for save in saves)
+        self._searched.update(_SearchedFile.of(save.head, save.file.path) for save in saves)
 
     def _unsearched_saves(self, view: CloneView, commit: _OwnCommit) -> list[Save]:
         changed = commit.changed_files(view)

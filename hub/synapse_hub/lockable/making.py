@@ -55,8 +55,8 @@ class MadeVersions(NamedTuple):
         return Made(
             at=min(save.at, time.time()),
             blob=save.file.oid,
-            bases=save.start.bases,
-            fork=save.start.fork,
+            bases=save.head.bases,
+            fork=save.head.fork,
             builds_on=builds_on,
             replaces=builds_on - still_in_file,
             is_committed=save.is_committed,

@@ -18,16 +18,21 @@ from synapse_hub.lockable.unmerged_commits import BasedCommit
 
 
 class Save(NamedTuple):
-    """A ``file`` as it was saved, stashed or committed ``at`` a Unix time, on top of the commits that it ``follows``.
+    """A ``file`` as it was saved, stashed or committed ``at`` a Unix time, on top of the commits ``parents``.
 
-    ``start`` is the new commit if it ``is_committed``, and otherwise HEAD.
+    ``head`` is HEAD after the save. So it is the new commit if the save ``is_committed``.
     """
 
-    start: BasedCommit
+    head: BasedCommit
     file: FileVersion
-    follows: tuple[str, ...]
+    parents: tuple[str, ...]
     at: float
     is_committed: bool = False
+
+    @property
+    def merge_question(self) -> MergeQuestion:
+        """Asks what the base branch has received of the file since the save's merge base."""
+        return MergeQuestion.since_merge_base(self.head, self.file.path)
 
 
 class CopyFinder:
@@ -39,7 +44,7 @@ class CopyFinder:
 
     def preload(self, saves: Sequence[Save]) -> None:
         """Prepare many calls of `copied` with one Git process."""
-        self._compare.load(
+        self._compare.prefetch_versions(
             *self._copyable_changes(save, older) for save in saves for older in self._older_commits(save)
         )
 
@@ -58,7 +63,7 @@ class CopyFinder:
 
     def _older_commits(self, save: Save) -> list[Commit]:
         """List the unmerged commits of the last month that changed the file before ``save`` did."""
-        recent = save.start.commits.recent_by_path.get(save.file.path, [])
+        recent = save.head.commits.recent_by_path.get(save.file.path, [])
         if not save.is_committed:
             return recent
         return [commit for commit in recent if self._is_older(commit, save)]
@@ -73,12 +78,12 @@ class CopyFinder:
         """Return what a squash of an older commit would copy and, if it is from elsewhere, what a cherry-pick would."""
         path = save.file.path
         picked = self._compare.between(older.parents[0], older.id, path)
-        squashed = self._compare.net_in(save.start, older.id, path)
+        squashed = self._compare.diff_of_commit(save.head, older.id, path)
         return [squashed] if older.id in self._created_here else [squashed, picked]
 
     def _is_unmerged(self, save: Save, older: Commit) -> bool:
         """Return true if an older commit has a version of the saved file that the base has not received."""
-        start, path = save.start, save.file.path
-        net = self._compare.net_in(start, older.id, path)
-        question = MergeQuestion(start.bases, Since(start.commits.fork(older.id), path))
+        head, path = save.head, save.file.path
+        net = self._compare.diff_of_commit(head, older.id, path)
+        question = MergeQuestion(head.bases, Since(head.commits.fork(older.id), path))
         return bool(self._compare.unmerged(self._compare.versions(net), net.after.oid, question))

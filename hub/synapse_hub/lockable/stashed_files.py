@@ -38,8 +38,8 @@ def _saves(view: CloneView, stash: _Stash) -> list[Save]:
     """List a stash's observed files that may make versions. An untracked file never does."""
     tracked = _tracked_files(view, stash.entry)
     observed = view.observed.select(stash.head, {file.path for file in tracked})
-    follows = (stash.head.commit,)
-    return [Save(stash.head, file, follows, stash.entry.at) for file in tracked if file.path in observed.paths]
+    parents = (stash.head.commit,)
+    return [Save(stash.head, file, parents, stash.entry.at) for file in tracked if file.path in observed.paths]
 
 
 def _candidates(view: CloneView, stash: _Stash) -> list[ChangeCandidate]:
@@ -48,7 +48,7 @@ def _candidates(view: CloneView, stash: _Stash) -> list[ChangeCandidate]:
     observed = view.observed.select(stash.head, {file.path for file in files})
     place = places.of(view.refs, Where.ASIDE, RefTip(NO_REF, stash.head.commit), stash.head, in_checkout=None)
     return [
-        ChangeCandidate(stash.head, file, place, file.path in observed.lockable, follows=(stash.head.commit,))
+        ChangeCandidate(stash.head, file, place, file.path in observed.lockable, parents=(stash.head.commit,))
         for file in files
         if file.path in observed.paths
     ]

@@ -25,10 +25,10 @@ from synapse_hub.lockable.unmerged_commits import BasedCommit
 
 
 class EditedCheckout(NamedTuple):
-    """A checkout whose HEAD is ``start``. ``attributes`` tells which files its own ``.gitattributes`` make lockable."""
+    """A checkout whose HEAD is ``head``. ``attributes`` tells which files its own ``.gitattributes`` make lockable."""
 
     place: ClonePlace
-    start: BasedCommit
+    head: BasedCommit
     attributes: Lookup
     edits: Sequence[UncommittedFile]
 
@@ -45,18 +45,18 @@ class UncommittedChanges(NamedTuple):
 
 def find(checkout: EditedCheckout, view: CloneView) -> UncommittedChanges:
     """Add the versions of the observed edits to the ledger, and return their changes."""
-    start = checkout.start
-    observed = view.observed.select(start, {edit.file.path for edit in checkout.edits}, checkout.attributes)
+    head = checkout.head
+    observed = view.observed.select(head, {edit.file.path for edit in checkout.edits}, checkout.attributes)
     edits = [edit for edit in checkout.edits if edit.file.path in observed.paths]
 
     # During a merge, what the other side brings is no edit.
-    follows = (start.commit, *operations.merged_heads(checkout.place.git_dir))
-    saves = [Save(start, edit.file, follows, edit.at) for edit in edits]
+    parents = (head.commit, *operations.merged_heads(checkout.place.git_dir))
+    saves = [Save(head, edit.file, parents, edit.at) for edit in edits]
     in_index = replace(checkout.place, where=Where.ASIDE)
     edited = []
     for edit in edits:
         place = checkout.place if edit.is_on_disk else in_index
-        edited.append(ChangeCandidate(start, edit.file, place, edit.file.path in observed.lockable, follows))
+        edited.append(ChangeCandidate(head, edit.file, place, edit.file.path in observed.lockable, parents))
 
     with view.compare.reading_from_disk(_unstored_blobs(checkout.place.root, edits)):
         learning.learn(view, view.observed.since_joining(saves))
@@ -64,17 +64,17 @@ def find(checkout: EditedCheckout, view: CloneView) -> UncommittedChanges:
         changes = list(dict.fromkeys(view.changes(edited)))
         changed_paths = {change.git_path for change in changes}
         other_files = [edit.file for edit in edits if edit.file.path not in changed_paths]
-        return UncommittedChanges(changes, _merged_paths(view.compare, start, other_files))
+        return UncommittedChanges(changes, _merged_paths(view.compare, head, other_files))
 
 
-def _merged_paths(compare: FileComparer, start: BasedCommit, files: Sequence[FileVersion]) -> set[str]:
+def _merged_paths(compare: FileComparer, head: BasedCommit, files: Sequence[FileVersion]) -> set[str]:
     """Return the paths of the ``files`` that have versions, all of which the base branch has received."""
-    compare.load(compare.net(start, file) for file in files)
-    compare.load_received(MergeQuestion.since_fork(start, file.path) for file in files)
+    compare.prefetch_versions(compare.diff_from_merge_base(head, file) for file in files)
+    compare.prefetch_unmerged(MergeQuestion.since_merge_base(head, file.path) for file in files)
     is_merged: dict[str, bool] = {}
     for file in files:
-        versions = compare.versions(compare.net(start, file))
-        unmerged = compare.unmerged(versions, file.oid, MergeQuestion.since_fork(start, file.path))
+        versions = compare.versions(compare.diff_from_merge_base(head, file))
+        unmerged = compare.unmerged(versions, file.oid, MergeQuestion.since_merge_base(head, file.path))
         # The disk and the index may each have their own file for a path. Both must be merged.
         is_merged[file.path] = is_merged.get(file.path, True) and bool(versions) and not unmerged
     return {path for path, merged in is_merged.items() if merged}
