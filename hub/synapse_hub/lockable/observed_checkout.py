@@ -116,7 +116,7 @@ class ObservedCheckout:
         if not edits:
             return UncommittedChanges(changes=[], merged_paths=set())
         edited = EditedCheckout(self._place(view.refs, Where.CHECKOUT), self.head, files.attributes, edits)
-        return uncommitted_changes.find(edited, view)
+        return uncommitted_changes.record(edited, view)
 
     def _place(self, refs: CloneRefs, where: Where) -> ClonePlace:
         return places.of(refs, where, refs.heads[self._git_dir], self.head, self.here)
