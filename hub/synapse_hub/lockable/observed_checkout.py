@@ -8,11 +8,12 @@ import os
 import time
 from collections.abc import Callable, Collection, Sequence
 
-from synapse_git.repo import checkout
+from synapse_git.repo import checkout, operations
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.lockable import places, uncommitted_changes
 from synapse_hub.lockable.candidates import ChangeCandidate
 from synapse_hub.lockable.changes import UnmergedChange
+from synapse_hub.lockable.checkout_edits import CheckoutEdits
 from synapse_hub.lockable.checkout_files import CheckoutFiles, Listing, NoListing
 from synapse_hub.lockable.clone_places import ClonePlace, Where
 from synapse_hub.lockable.clone_refs import CloneRefs
@@ -20,7 +21,7 @@ from synapse_hub.lockable.clone_view import CloneView
 from synapse_hub.lockable.file_edits import UncommittedFile
 from synapse_hub.lockable.hints import CheckoutHints
 from synapse_hub.lockable.scope import ObservedFiles
-from synapse_hub.lockable.uncommitted_changes import EditedCheckout, UncommittedChanges
+from synapse_hub.lockable.uncommitted_changes import UncommittedChanges
 from synapse_hub.lockable.unmerged_commits import BasedCommit
 
 
@@ -115,8 +116,15 @@ class ObservedCheckout:
         # Describing the place gives the checkout an id, which one without edits does not need.
         if not edits:
             return UncommittedChanges(changes=[], merged_paths=set())
-        edited = EditedCheckout(self._place(view.refs, Where.CHECKOUT), self.head, files.attributes, edits)
-        return uncommitted_changes.record(edited, view)
+        observed = self._observed.select(self.head, {edit.file.path for edit in edits}, files.attributes)
+        checkout_edits = CheckoutEdits(
+            place=self._place(view.refs, Where.CHECKOUT),
+            head=self.head,
+            parents=(self.head.commit, *operations.merged_heads(self._git_dir)),
+            edits=[edit for edit in edits if edit.file.path in observed.paths],
+            lockable=observed.lockable,
+        )
+        return uncommitted_changes.record(checkout_edits, view)
 
     def _place(self, refs: CloneRefs, where: Where) -> ClonePlace:
         return places.of(refs, where, refs.heads[self._git_dir], self.head, self.here)
