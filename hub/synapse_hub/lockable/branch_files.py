@@ -42,7 +42,7 @@ def _candidates(view: CloneView, checkouts: CloneCheckouts, tip: RefTip, based: 
 def _place(refs: CloneRefs, checkouts: CloneCheckouts, tip: RefTip, based: BasedCommit) -> ClonePlace:
     where = Where.FETCHED if tip.ref.startswith(FETCHED) else Where.BRANCH
     checkout = checkouts.by_git_dir.get(tip.git_dir)
-    place = places.of(refs, where, tip, based, in_checkout=checkout.here if checkout else None)
+    place = places.of(refs, where, tip, based, in_checkout=checkout.reader.opened if checkout else None)
     # A colleague's branch can have our version too. Only our own branches are named in a claim's report.
     is_ours = tip.commit in refs.created_here or place.branch in refs.pushed_branches
     return replace(place, is_ours=is_ours)

@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection, Sequence
 from synapse_git.repo import temporary_worktrees
 from synapse_git.repo.checkout import Checkout
 from synapse_hub.lockable.changes import UnmergedChange
+from synapse_hub.lockable.checkout_reader import CheckoutReader
 from synapse_hub.lockable.clone_refs import CloneRefs
 from synapse_hub.lockable.clone_view import CloneView
 from synapse_hub.lockable.hints import Hints
@@ -38,8 +39,8 @@ class CloneCheckouts:
         by_git_dir = {}
         for git_dir, head in _observed_heads(refs).items():
             known = self.by_git_dir.get(git_dir)
-            checkout = known or ObservedCheckout(git_dir, head, self._observed, self._open_checkout)
-            checkout.restart(head, [change for change in uncommitted if change.place.git_dir == git_dir])
+            checkout = known or ObservedCheckout(CheckoutReader(git_dir, self._observed, self._open_checkout), head)
+            checkout.move_to(head, [change for change in uncommitted if change.place.git_dir == git_dir])
             by_git_dir[git_dir] = checkout
         self.by_git_dir = by_git_dir
 
@@ -51,7 +52,7 @@ class CloneCheckouts:
     def forget_files(self) -> None:
         """Have the next update ask Git about all files, since hints were lost."""
         for checkout in self.by_git_dir.values():
-            checkout.forget_files()
+            checkout.reader.expire(ask_about_all_files=True)
 
     # ---- what the last pass has found ----
 
@@ -63,7 +64,7 @@ class CloneCheckouts:
 
     @property
     def has_unreadable(self) -> bool:
-        return any(checkout.files.is_unreadable for checkout in self.by_git_dir.values() if checkout.files)
+        return any(checkout.reader.has_failed for checkout in self.by_git_dir.values())
 
     def lockable(self, here: Checkout, paths: Collection[str]) -> set[str]:
         """Return the ``paths`` that are lockable in a checkout, which may be one that is not observed."""
@@ -72,7 +73,7 @@ class CloneCheckouts:
 
     def has_only_merged_versions(self, root: str, path: str) -> bool:
         """Return true if a file differs from HEAD, but the base has had its change, as after ``git reset --soft``."""
-        with_path = [checkout.here for checkout in self.by_git_dir.values() if path in checkout.merged_paths]
+        with_path = [one.reader.opened for one in self.by_git_dir.values() if path in one.merged_paths]
         return any(here.root == os.path.realpath(root) for here in with_path if here)
 
 

@@ -3,7 +3,7 @@
 A "version" is the id of one unmerged change of a file. Paths are Git's.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from synapse_git.claimed_work.arrival import Since
@@ -57,16 +57,6 @@ class CloneView(NamedTuple):
             if change := own_changes.of(facts, self.made.of(facts.git_path)):
                 changes.append(change)
         return changes
-
-    def planned(
-        self, in_head: Sequence[ChangeCandidate], uncommitted: Sequence[UnmergedChange], at: float
-    ) -> list[UnmergedChange]:
-        """Return the changes that edits would make ``at`` a Unix time, in a checkout with ``uncommitted`` changes."""
-        planned = []
-        for facts in candidates.read(self.refs.here, self.compare, in_head):
-            of_file = [change for change in uncommitted if change.git_path == facts.git_path]
-            planned.append(own_changes.announced(facts, self.made.of(facts.git_path), of_file, at))
-        return planned
 
 
 def _merge_question(path: str, made: Made) -> MergeQuestion:

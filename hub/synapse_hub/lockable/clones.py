@@ -161,7 +161,7 @@ def _observe(clone: Clone, hints: Hints, scope: Scope) -> None:
             clone.observe(hints, scope)
         except GitIsWriting:
             continue
-        except SynapseError, OSError:
+        except Exception:
             clone.checkouts.forget_files()
             raise
         return

@@ -13,7 +13,7 @@ from contextlib import closing
 from typing import NamedTuple
 
 from synapse_git.repo.checkout import Checkout
-from synapse_hub.lockable import branch_files, clone_ledger, clone_refs, stashed_files
+from synapse_hub.lockable import branch_files, clone_ledger, clone_refs, planned_edits, stashed_files
 from synapse_hub.lockable.changes import UnmergedChange
 from synapse_hub.lockable.clone_caches import CloneCaches
 from synapse_hub.lockable.clone_checkouts import CloneCheckouts
@@ -138,7 +138,7 @@ class Clone:
         if not self.refs or not checkout:
             return []
         with closing(self._caches):
-            return checkout.planned(self._view(self.refs), paths, at)
+            return planned_edits.changes(self._view(self.refs), checkout, paths, at)
 
 
 def _paths(changes: Iterable[UnmergedChange]) -> set[str]:
