@@ -1,7 +1,7 @@
 """Limit how long the answer to one hook waits for the hub's background work, such as a pass over lockable files.
 
 A hook that outlasts its deadline leaves its whole call unchecked. It is better to stop waiting, and to run the other
-checks on what is known. So a hook's waits share one budget, and each ends shortly before the deadline at the latest.
+checks on what is known. So the calls of `wait` in a hook's thread share one budget, and end before its deadline.
 """
 
 import math

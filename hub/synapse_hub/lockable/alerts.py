@@ -75,7 +75,7 @@ def _outdated(made: ChangesByPath, unfetched: OwnersVersions) -> Iterator[Alert]
 
 
 def _with_rivals(made: ChangesByPath) -> Iterator[Alert]:
-    """Alert the user to each file's newest change that has a rival, since that is the one to give up."""
+    """Alert the user to a file's newest change with a rival in each clone, since that is the one to give up."""
     for changes in made.values():
         if len(changes) < 2:
             continue

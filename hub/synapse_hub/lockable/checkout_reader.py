@@ -52,7 +52,7 @@ class CheckoutReader:
         return edits.here if edits and os.path.isdir(edits.here.root) else None
 
     def expire(self, *, ask_about_all_files: bool = False) -> None:
-        """Have the next `read` return a list, even if the checkout has not changed."""
+        """Have the next `read` ask Git, even if nothing has changed. Call this if a list could not be used."""
         self._last_stamp = None
         if ask_about_all_files and self._edits:
             self._edits = Edits(self._edits.here)
@@ -70,9 +70,11 @@ class CheckoutReader:
             return NoList.UNCHANGED
         self.expire()
         if not edits:
+            self.has_failed = False
             return NoList.UNREADABLE
         try:
             files = self._ask_git(edits, head, hints, known_blobs)
+            stamp = edits.stamp()
         except GitIsWriting:
             return NoList.BUSY
         except (SynapseError, OSError) as error:
@@ -80,7 +82,6 @@ class CheckoutReader:
             return NoList.UNREADABLE
         self.has_failed = False
 
-        stamp = edits.stamp()
         # The files must not be compared with old refs. After a switch, a save would seem to build on the wrong commit.
         # After a fetch, a copy of a colleague's version would seem to be made here.
         if refs.is_outdated():

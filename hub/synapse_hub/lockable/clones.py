@@ -162,6 +162,7 @@ def _observe(clone: Clone, hints: Hints, scope: Scope) -> None:
         except GitIsWriting:
             continue
         except Exception:
+            # The hints, and the edits that were just listed, are lost with this pass.
             clone.checkouts.forget_files()
             raise
         return

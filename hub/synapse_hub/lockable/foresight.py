@@ -44,7 +44,7 @@ class Foreseen(NamedTuple):
 
 
 class Foresight(NamedTuple):
-    """What an edit of some files would do. It is not complete if the pass was late, or could not read everything."""
+    """What an edit of some files would do. It is not complete if the pass was late, or if Git has failed in it."""
 
     files: list[Foreseen]
     is_complete: bool

@@ -54,14 +54,14 @@ class ObservedCheckout:
                 self.changes = [change.as_unseen() for change in self.changes]
             case list(edits):
                 self.changes, self.merged_paths = self._record_edits(view, edits)
-        if hints.committing:
+        if hints.committing and self.reader.opened:
             self._add_running_commit(view, hints.committing)
 
     def _add_running_commit(self, view: CloneView, files: Sequence[FileVersion]) -> None:
-        """Add the files that the commit's hook has named. Git has locked the index, so the reader may lack them."""
+        """Add the files that the commit's hook has named. The reader may lack them, as in ``git commit -a``."""
         edits = [UncommittedFile(file, at=time.time()) for file in files]
         of_commit = self._record_edits(view, edits).changes
-        without_duplicates = dict.fromkeys(self.changes + of_commit)
+        without_duplicates = dict.fromkeys(of_commit + self.changes)
         self.changes = list(without_duplicates)
 
     def _record_edits(self, view: CloneView, edits: Sequence[UncommittedFile]) -> UncommittedChanges:

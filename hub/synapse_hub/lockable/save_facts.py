@@ -1,8 +1,8 @@
 """Read from Git what some saves of files have made. Call `additions`, and then `read` for the new ones.
 
 Ana's branch has the hunk A in story.txt. She saves the file with two more hunks: B, which she has written, and C, which
-she has copied from Ben's unmerged branch. The save "adds" B and C, but only B is her "own". The id of a hunk is called
-a "version". Functions may raise `CheckoutError`.
+she has copied from Ben's unmerged branch. The save "adds" B and C, but only B is her "own". A "version" is the id
+of a hunk, or of a whole binary file. Functions may raise `CheckoutError`.
 """
 
 from collections.abc import Collection, Sequence

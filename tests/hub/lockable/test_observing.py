@@ -5,6 +5,7 @@ import os
 import pytest
 
 from synapse_git.repo import checkout
+from synapse_git.repo.file_versions import FileVersion
 from synapse_hub.lockable import clones
 from synapse_hub.lockable.clone_entries import CloneLedger
 from synapse_hub.lockable.edits import Edits
@@ -52,3 +53,18 @@ def test_a_version_that_was_fetched_and_copied_in_the_middle_of_a_pass_was_not_m
     box.done("sh", "-ec", "git clone -q --bare . ../hers.git; git branch -qD hers")
     fetch = "git fetch -q ../hers.git hers:refs/remotes/origin/hers"
     assert not interrupted_pass(f"{fetch}; git restore --source origin/hers boat.png")
+
+
+def test_a_commit_in_a_worktree_that_git_cannot_find_is_no_change_of_another_checkout(box):
+    box.cwd = box.init()
+    box.done("sh", "-ec", f"{COLLEAGUES_BRANCH}\ngit worktree add -q ../side; mv ../side ../moved")
+    blob = box.done("sh", "-ec", "echo mine | git hash-object -w --stdin").strip()
+    git_dir = os.path.realpath(box.cwd / ".git/worktrees/side")
+    hints = Hints(committing={git_dir: [FileVersion("boat.png", "100644", blob)]})
+
+    def open_checkout(root):
+        return checkout.find(root, box.env)
+
+    ledger = CloneLedger(os.path.realpath(box.cwd / ".git"), joined_at=0.0)
+    Clone(open_checkout(str(box.cwd)), ledger, open_checkout).observe(hints, Scope())
+    assert not ledger.changes

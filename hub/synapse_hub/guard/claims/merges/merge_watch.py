@@ -47,7 +47,7 @@ from synapse_hub.service.known_merges import KnownMerges
 from synapse_hub.service.services import Services
 from synapse_hub.threads import in_own_thread, in_thread
 
-# How long the check of a commit or push waits for the proof of a merge. After that, the claim still counts for it.
+# How long a poll waits for the proof of a merge. After that, the claim still counts for the check that asked.
 _CATCH_UP_S = CLIENT_DEADLINE_SECONDS / 4
 # How long a push waits for its report to reach the team's owner.
 _REPORT_S = CLIENT_DEADLINE_SECONDS / 5
