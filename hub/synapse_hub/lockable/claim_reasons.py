@@ -15,9 +15,8 @@ def describe(changes: Sequence[UnmergedChange]) -> dict[str, list[str]]:
     """
     committed = [change for change in changes if change.place.is_committed]
     not_committed = [change for change in changes if not change.place.is_committed]
-    # A stash belongs to no checkout, so it has no git dir.
-    in_checkouts = [change for change in not_committed if change.place.git_dir]
-    in_stashes = [change for change in not_committed if not change.place.git_dir]
+    in_checkouts = [change for change in not_committed if change.place.is_in_checkout]
+    in_stashes = [change for change in not_committed if not change.place.is_in_checkout]
     unreadable = [change for change in changes if change.place.is_unseen]
 
     uncommitted_files = sorted({change.path for change in in_checkouts})

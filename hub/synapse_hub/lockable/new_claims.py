@@ -100,8 +100,7 @@ def _protects(own: Claim, change: UnmergedChange) -> bool:
         return True
     if own.kind is not ClaimKind.EXPLICIT:
         return False
-    is_in_checkout = bool(change.place.git_dir)
-    if not is_in_checkout:
+    if not change.place.is_in_checkout:
         return True
     # A person's shared claim protects her changes in all her checkouts. Any other does so only where it was taken.
     is_shared = not own.worktree
